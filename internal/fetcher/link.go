@@ -23,9 +23,9 @@ type link struct {
 	tuner          pipeline.Tuner
 	leaderDepth    int // what the leader allows on this connection
 	throttledAt    time.Time
-	sequentialOnce bool   // the next exchange needs the connection to itself
-	generation     uint32 // the last one given to a partition
-	claimed        int    // of the budget
+	sequentialOnce bool // the next exchange needs the connection to itself
+	generations    pipeline.Generations
+	claimed        int // of the budget
 
 	// For the request being built.
 	pipelined                     bool

@@ -7,7 +7,6 @@ import (
 
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
-	"tidemark/internal/pipeline"
 	"tidemark/internal/replica"
 )
 
@@ -173,7 +172,8 @@ func (l *loop) plan(p *follower, now time.Time) (pause time.Duration, o planned)
 		p.phase, p.why = Throttled, "follower.replication.throttled.rate exceeded"
 		return d, throttled
 	}
-	l.continueStreamLocked(p)
+	p.again = p.again || p.stream.Ended()
+	l.link.generations.Prepare(&p.stream, p.pos.Offset, l.link.pipelined, !p.inSession || p.again)
 	next := peer.ReplicaFetchPartition{
 		Topic: p.a.TP.Topic, Of: model.TopicIDPartition{TopicID: p.a.TopicID, Partition: p.a.TP.Partition},
 		CurrentEpoch: p.a.Epoch, Offset: p.pos.Offset, LastEpoch: p.pos.LastEpoch, LogStart: p.pos.LogStart,
@@ -184,19 +184,6 @@ func (l *loop) plan(p *follower, now time.Time) (pause time.Duration, o planned)
 	}
 	p.sent, p.again = next, false
 	return 0, changed
-}
-
-// continueStreamLocked starts a new generation if responses in flight do not continue p's log.
-// Without any in flight, the leader reads from the fetch offset, and generation 0 needs no tag.
-func (l *loop) continueStreamLocked(p *follower) {
-	p.again = p.again || p.stream.Ended()
-	switch {
-	case !l.link.pipelined:
-		p.stream = pipeline.NewStream(0, p.pos.Offset)
-	case !p.inSession || p.again || !p.stream.Continues(p.pos.Offset):
-		l.link.generation = max(l.link.generation+1, 1)
-		p.stream = pipeline.NewStream(l.link.generation, p.pos.Offset)
-	}
 }
 
 // throttledLocked is how long p must stay out of the fetches.

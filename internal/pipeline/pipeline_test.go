@@ -40,21 +40,41 @@ func TestStream(t *testing.T) {
 		"incomplete batch":   {Range{true, 7, 10, 12}, two[:len(two)-1], 11, true, false},
 		"log was reset":      {Range{true, 7, 10, 10}, nil, 3, true, false},
 	} {
-		s := NewStream(7, 10)
+		s := newStream(7, 10)
 		accepted := s.Accept(c.got)
 		if accepted {
 			s.Appended(c.got, c.records, c.logEnd)
 		}
-		if accepted != c.accept || s.Continues(c.logEnd) != c.continues {
-			t.Errorf("%s: accepted %t, continues %t", name, accepted, s.Continues(c.logEnd))
+		(&Generations{last: 7}).Prepare(&s, c.logEnd, true, false)
+		if continues := s.Generation() == 7; accepted != c.accept || continues != c.continues {
+			t.Errorf("%s: accepted %t, continues %t", name, accepted, continues)
 		}
 	}
 }
 
 func TestStreamEndsWithAResponseThatIsNotAppended(t *testing.T) {
-	s := NewStream(1, 10)
+	s := newStream(1, 10)
 	if r := (Range{true, 1, 10, 10}); !s.Accept(r) || s.Accept(r) || !s.Ended() {
 		t.Errorf("%+v", s)
+	}
+}
+
+func TestGenerations(t *testing.T) {
+	for name, c := range map[string]struct {
+		last               uint32
+		pipelined, restart bool
+		want               uint32
+	}{
+		"continued":     {9, true, false, 7},
+		"restarted":     {9, true, true, 10},
+		"not pipelined": {9, false, false, 0},
+		"wraps past 0":  {1<<32 - 1, true, true, 1},
+	} {
+		s := newStream(7, 10)
+		(&Generations{last: c.last}).Prepare(&s, 10, c.pipelined, c.restart)
+		if s.Generation() != c.want || s.Ended() || s.End() != 10 {
+			t.Errorf("%s: %+v, want generation %d", name, s, c.want)
+		}
 	}
 }
 

@@ -13,9 +13,24 @@ type Stream struct {
 	end        model.Offset // the local log end offset; below next after a compaction gap
 }
 
-// NewStream starts a generation at the follower's log end offset.
-func NewStream(generation uint32, logEnd model.Offset) Stream {
+func newStream(generation uint32, logEnd model.Offset) Stream {
 	return Stream{open: true, generation: generation, next: logEnd, end: logEnd}
+}
+
+// Generations numbers the streams of one fetch loop. The zero value is ready to use.
+type Generations struct{ last uint32 }
+
+// Prepare readies s for a request at logEnd. It starts a new generation if restart is set or the
+// responses in flight do not continue the log. Without pipelining none are in flight: the leader
+// reads from the fetch offset, and generation 0 needs no tag.
+func (g *Generations) Prepare(s *Stream, logEnd model.Offset, pipelined, restart bool) {
+	switch {
+	case !pipelined:
+		*s = newStream(0, logEnd)
+	case restart || !s.open || s.end != logEnd:
+		g.last = max(g.last+1, 1)
+		*s = newStream(g.last, logEnd)
+	}
 }
 
 // Generation is sent with the fetch offset.
@@ -26,9 +41,6 @@ func (s *Stream) End() model.Offset { return s.end }
 
 // Ended reports whether the partition needs a new generation, and with it a new response.
 func (s *Stream) Ended() bool { return !s.open }
-
-// Continues reports whether the next request can keep this generation.
-func (s *Stream) Continues(logEnd model.Offset) bool { return s.open && s.end == logEnd }
 
 // Accept reports whether a response is the next one. If so, the stream accepts no other before Appended:
 // an error, a truncation or a failed append thereby ends the generation.

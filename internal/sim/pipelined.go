@@ -19,12 +19,12 @@ func (s *Swarm) addPipelining(r *rand.Rand) {
 
 // window is the follower's side of pipelining, as in package fetcher.
 type window struct {
-	inFlight   int
-	pipelined  bool // the requests in flight are
-	draining   bool
-	connection int // responses of an earlier one are ignored
-	generation uint32
-	streams    map[model.TopicIDPartition]*pipeline.Stream
+	inFlight    int
+	pipelined   bool // the requests in flight are
+	draining    bool
+	connection  int // responses of an earlier one are ignored
+	generations pipeline.Generations
+	streams     map[model.TopicIDPartition]*pipeline.Stream
 }
 
 func (l *fetchLoop) hasRoom() bool {
@@ -68,13 +68,7 @@ func (l *fetchLoop) continueStream(ask *partitionAsk, inSession bool, o pipeline
 		l.streams[ask.of.key()] = stream
 	}
 	again = stream.Ended()
-	switch {
-	case o.Depth == 0:
-		*stream = pipeline.NewStream(0, ask.at.Offset)
-	case !inSession || !stream.Continues(ask.at.Offset):
-		l.generation++
-		*stream = pipeline.NewStream(l.generation, ask.at.Offset)
-	}
+	l.generations.Prepare(stream, ask.at.Offset, o.Depth > 0, !inSession)
 	ask.generation = stream.Generation()
 	return again
 }
