@@ -101,7 +101,11 @@ func (e Evidence) String() string {
 	number(" leo=", int64(e.LEO))
 	number(" hw=", int64(e.HighWatermark))
 	if e.Limit > 0 {
-		s = fmt.Appendf(s, " lag=%s last-fetch=%s limit=%s", e.Lag, e.SinceFetch, e.Limit)
+		lag := e.Lag.String()
+		if e.Lag == 0 { // it joined at the high watermark and has not reached the log end since
+			lag = "never-caught-up"
+		}
+		s = fmt.Appendf(s, " lag=%s last-fetch=%s limit=%s", lag, e.SinceFetch, e.Limit)
 	}
 	if e.ISR != nil {
 		s = model.AppendBrokers(append(s, " isr="...), e.ISR)
