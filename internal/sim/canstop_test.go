@@ -165,6 +165,9 @@ func stopped(seed uint64, when int) (v *forecast.Verdict, ills map[string]string
 	verdict := cl.MayStop(ids, false)
 	w.logf(nil, "%s\n%+v\n%+v\nsilent %v", verdict.Sentence, verdict.Reasons, cl.Led, cl.Silent)
 	ills = map[string]string{}
+	if when == stopNever {
+		addSilent(cl, ills)
+	}
 	if when == stopLater {
 		run(w.now+w.cfg.Session+w.cfg.LagMax+2*second, true)
 		clear(ills)
@@ -327,6 +330,18 @@ func (w *World) addIlls(out map[string]string) {
 				out[tp] = "led by who lacks records"
 			case len(p.ISR) < least:
 				out[tp] = fmt.Sprintf("below its minimum: in sync %v of %v", p.ISR, p.Replicas)
+			}
+		}
+	}
+}
+
+// addSilent notes partitions whose only in-sync replica is already missing heartbeats. Whether it
+// is fenced depends on which messages get through, and the compared runs draw that differently.
+func addSilent(cl *forecast.Cluster, out map[string]string) {
+	for name, t := range cl.Image.Topics.ByName {
+		for i, p := range t.Partitions {
+			if len(p.ISR) == 1 && slices.Contains(cl.Silent, p.ISR[0]) {
+				out[fmt.Sprintf("%s-%d", name, i)] = "in sync only on a silent broker"
 			}
 		}
 	}
