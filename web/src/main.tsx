@@ -1,3 +1,4 @@
+import "./preload"; // first, because modules run in this order
 import { render } from "preact";
 import "uplot/dist/uPlot.min.css";
 import { App } from "./App";
