@@ -69,7 +69,7 @@ func heartbeat(group, member string, generation int32) *kmsg.HeartbeatRequest {
 
 // drawn are fields that each node draws or words itself.
 var drawn = []string{"ErrorMessage", "MemberID", "LeaderID", "Host", "ClientHost", "Port", "TopicID",
-	"ThrottleMillis", "ProducerID", "Dir", "Nodes"}
+	"ThrottleMillis", "ProducerID", "Dir", "UsableBytes", "Nodes"}
 
 // told is an answer without what is drawn, and with its lists, which are sets, in
 // order.
