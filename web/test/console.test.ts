@@ -245,6 +245,11 @@ scenario("replicas are moved, and the moves cancelled", async (tab) => {
   await tab.previewAndApply("tidemark reassign apply -", "Started the reassignment.");
   await tab.visit("reassignments");
   await tab.waitFor(tab.row("archive-0", "manual", / of 90 MB/, /\d (s|min)$/));
+  // A rebalance waits for manual moves, so it is still there to be cancelled.
+  await tab.click("Rebalance");
+  await tab.previewAndApply("tidemark rebalance --goals all", "Started the rebalance.");
+  await tab.click("Cancel rebalance");
+  await tab.apply("tidemark rebalance --cancel", "Cancelled the rebalance.");
   await tab.click("Cancel reassignments");
   await tab.apply("tidemark reassign cancel", "Cancelled 1 reassignment.");
 
