@@ -12,6 +12,7 @@ import (
 // An Apache Kafka broker joins controllers that require mutual TLS, and replicates from and to Tidemark
 // brokers over TLS.
 func TestMutualTLSBothWays(t *testing.T) {
+	long(t)
 	ca := cluster.NewAuthority(t)
 	secured := func(name string) []string {
 		return []string{"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,EXTERNAL:SSL,CONTROLLER:SSL",

@@ -51,7 +51,11 @@ func TestInstallFromAClone(t *testing.T) {
 	if left := in(`grep -rnE '"tidemark/(internal|cmd|test|bench|packaging)' --include=*.go . || true`); left != "" {
 		t.Errorf("make module leaves\n%s", left)
 	}
-	in("make build && go list -test -deps ./... >/dev/null") // finds every import
+	in("go list -test -deps ./... >/dev/null") // finds every import
+	if os.Getenv("TIDEMARK_LONG") == "" {      // another module path recompiles every package
+		return
+	}
+	in("make build")
 	if got := m.run("", filepath.Join(src, "bin/tidemark"), "version"); !strings.Contains(got, commit) {
 		t.Errorf("with another module path: %s, want commit %s", got, commit)
 	}

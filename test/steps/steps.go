@@ -39,6 +39,9 @@ type Binary struct{ path string }
 // named packages. Include standard library packages, where most linear searches happen.
 func Build(t *testing.T, counted ...string) Binary {
 	t.Helper()
+	if os.Getenv("TIDEMARK_LONG") == "" {
+		t.Skip("needs TIDEMARK_LONG=1: an instrumented build recompiles nearly every package")
+	}
 	b := Binary{filepath.Join(t.TempDir(), "counted.test")}
 	out, err := exec.Command("go", "test", "-c", "-covermode=count",
 		"-coverpkg="+strings.Join(counted, ","), "-o", b.path, ".").CombinedOutput()
