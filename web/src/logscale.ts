@@ -33,3 +33,18 @@ export function logScale(starts: number[], positions: number[], minSpread = 0): 
     at: (offset) => compressedPercent * between(offset, start, zoomFrom) + (100 - compressedPercent) * between(offset, zoomFrom, end),
   };
 }
+
+interface Lag {
+  lag: number;
+  lagBytes: number;
+}
+
+/**
+ * The lag between two drawn logs. The leader's own figure is from the follower's last fetch,
+ * so it would contradict the offsets beside it. The bytes keep the reported mean record size.
+ */
+export function drawnLag(reported: Lag, logEnd = -1, leaderLogEnd = -1): Lag {
+  if (reported.lag < 0 || logEnd < 0 || leaderLogEnd < 0) return reported;
+  const lag = Math.max(0, leaderLogEnd - logEnd);
+  return { lag, lagBytes: reported.lag > 0 ? Math.round((reported.lagBytes * lag) / reported.lag) : 0 };
+}

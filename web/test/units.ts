@@ -5,7 +5,7 @@ import { parseBrokers, parsePairs } from "../src/actions/form";
 import { exportLine, formatJson, readable } from "../src/bytes";
 import { byteRate, bytes, tickLabels, timestamp, visible } from "../src/format";
 import { partitionHealth } from "../src/health";
-import { logScale } from "../src/logscale";
+import { drawnLag, logScale } from "../src/logscale";
 import type { Partition } from "../src/types";
 
 const base64 = (...raw: number[]) => ({ data: Buffer.from(raw).toString("base64"), size: raw.length });
@@ -54,4 +54,13 @@ void test("a small lag is visible in a long log", () => {
 
 void test("a partition whose leader has not reported is not green", () => {
   assert.equal(partitionHealth({ leader: 1, isr: [1, 2], minIsr: 2, known: false } as Partition).tone, "unknown");
+});
+
+void test("a replica's lag agrees with the offsets beside it", () => {
+  const reported = { lag: 3000, lagBytes: 300_000 };
+  assert.deepEqual(drawnLag(reported, 5000, 7000), { lag: 2000, lagBytes: 200_000 });
+  assert.deepEqual(drawnLag(reported, 7001, 7000), { lag: 0, lagBytes: 0 });
+  assert.deepEqual(drawnLag({ lag: 0, lagBytes: 0 }, 6990, 7000), { lag: 10, lagBytes: 0 });
+  assert.deepEqual(drawnLag(reported, 5000, undefined), reported);
+  assert.equal(drawnLag({ lag: -1, lagBytes: 0 }, 5000, 7000).lag, -1);
 });

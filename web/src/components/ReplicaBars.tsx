@@ -2,7 +2,7 @@ import { useRef } from "preact/hooks";
 import { useCluster } from "../cluster";
 import { bytes, capitalize, duration, integer, visible } from "../format";
 import { type Health, lagCause, lagText } from "../health";
-import { logScale, type LogScale } from "../logscale";
+import { drawnLag, logScale, type LogScale } from "../logscale";
 import type { PartitionDetail, ReplicaLog } from "../types";
 import { Badge } from "./ui";
 
@@ -93,7 +93,8 @@ function Row({
   const { view } = useCluster();
   const { id, log, live } = replica,
     rack = view.brokers.find((b) => b.id === id)?.rack;
-  const follower = p.followers?.find((f) => f.broker === id),
+  const reported = p.followers?.find((f) => f.broker === id),
+    follower = reported && { ...reported, ...(live && drawnLag(reported, log.logEnd, p.logs[p.leader]?.logEnd)) },
     cause = follower && lagCause(follower);
   const segment = (kind: string, from?: number, to?: number) =>
     from !== undefined &&
