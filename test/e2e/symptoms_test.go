@@ -270,9 +270,9 @@ func TestExplainReportsRisks(t *testing.T) {
 	awaitRisk(t, one, explain.CodeCrashLoop, "broker 3", "restarted 3 times")
 
 	c.Join(4, "controller.quorum.bootstrap.servers="+c.Controllers(), "broker.rack=b").WaitReady()
-	f = awaitRisk(t, one, explain.CodeBrokerEmpty, "broker 4", "has no replicas")
-	f.Command += " --max-disk-percent 100" // broker 4 is on the host's disk, however full that is
-	applyAdvice(t, one, f)
+	// Broker 4 is on the host's disk, however full that is.
+	cluster.Run(t, "", "config", "set", "--bootstrap-server", one.Addr(), "--cluster", "tidemark.placement.max.disk.percent=100")
+	applyAdvice(t, one, awaitRisk(t, one, explain.CodeBrokerEmpty, "broker 4", "has no replicas"))
 }
 
 func TestExplainPassesOnFatalError(t *testing.T) {
