@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/placement"
 	"tidemark/test/cluster"
 )
 
@@ -181,6 +182,8 @@ func (c *consoleCluster) fillArchive() {
 	for range 100 {
 		produceAll(c.t, c.client, &kgo.Record{Topic: "archive", Value: make([]byte, 900_000)})
 	}
+	// The test machine's disk may be nearly full, which would block the drain.
+	cluster.Run(c.t, "", "config", "set", "--bootstrap-server", c.bootstrap, "--cluster", placement.MaxDiskKey+"=100")
 	cluster.Run(c.t, "", "config", "set", "--bootstrap-server", c.bootstrap, "--broker", "4", "leader.replication.throttled.rate=300000")
 	cluster.Run(c.t, "", "topics", "alter", "archive", "--bootstrap-server", c.bootstrap,
 		"--config", "leader.replication.throttled.replicas=*")

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/explain"
+	"tidemark/internal/placement"
 	"tidemark/test/cluster"
 	"tidemark/test/faultsys"
 )
@@ -271,7 +272,7 @@ func TestExplainReportsRisks(t *testing.T) {
 
 	c.Join(4, "controller.quorum.bootstrap.servers="+c.Controllers(), "broker.rack=b").WaitReady()
 	// Broker 4 is on the host's disk, however full that is.
-	cluster.Run(t, "", "config", "set", "--bootstrap-server", one.Addr(), "--cluster", "tidemark.placement.max.disk.percent=100")
+	cluster.Run(t, "", "config", "set", "--bootstrap-server", one.Addr(), "--cluster", placement.MaxDiskKey+"=100")
 	applyAdvice(t, one, awaitRisk(t, one, explain.CodeBrokerEmpty, "broker 4", "has no replicas"))
 }
 
