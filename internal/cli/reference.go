@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"tidemark/internal/cli/client"
 )
 
 //go:generate go run ./gen ../../docs/reference/cli.md
@@ -31,7 +33,10 @@ func Reference() string {
 		}
 		fmt.Fprintf(&b, "| %s | %s |\n", strings.TrimSuffix(g.Title, " Commands:"), strings.Join(links, ", "))
 	}
-	b.WriteString("\n## Connection flags\n\n" + flagHeader)
+	b.WriteString("\n[`version`](#tidemark-version), `--version` and `-v` print the version. " +
+		"`tidemark completion SHELL` prints a completion script.\n")
+	fmt.Fprintf(&b, "\n## Connection flags\n\nCommands that need a broker use `%s` unless one is configured.\n\n%s",
+		client.LocalBroker, flagHeader)
 	for _, name := range sharedFlags {
 		b.WriteString(flagRow(subcommand(root, "explain").Flag(name)))
 	}
@@ -45,8 +50,12 @@ const flagHeader = "| flag | default | description |\n| --- | --- | --- |\n"
 
 func writeCommand(b *strings.Builder, c *cobra.Command, heading string) {
 	fmt.Fprintf(b, "\n%s %s\n\n%s", heading, c.CommandPath(), markdown(cmp.Or(c.Long, c.Short+".")))
-	if !c.HasSubCommands() {
+	// A command that only groups others has no flags.
+	if !c.HasSubCommands() || c.HasLocalFlags() {
 		fmt.Fprintf(b, "\nUsage: `%s`\n", c.UseLine())
+	}
+	if len(c.Aliases) > 0 {
+		fmt.Fprintf(b, "\nAliases: `%s`.\n", strings.Join(c.Aliases, "`, `"))
 	}
 	var rows, shared []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {

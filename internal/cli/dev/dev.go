@@ -39,7 +39,8 @@ func New(env command.Env) *cobra.Command {
   tidemark dev --brokers 4 --racks 2 --tie-breaker`,
 		Long: `Run a cluster of combined broker and controller processes on 127.0.0.1, each in
 its own rack (a, b, c and so on). Topics default to replication factor 3 and
-min.insync.replicas=2. Ctrl-C shuts all nodes down gracefully.
+min.insync.replicas=2, or to the number of brokers if that is lower. Ctrl-C
+shuts all nodes down gracefully.
 
 Data is kept between runs; --fresh deletes it. --set num.partitions=6 overrides
 a config on all nodes and is also kept; --set num.partitions= removes the
