@@ -48,8 +48,9 @@ var controllerRows = []*Metric{
 			}
 		}},
 	{JMX: kafkaController + "TimedOutBrokerHeartbeatCount", Kind: Counter,
-		Strimzi: "kafka_controller_kafkacontroller_timedoutbrokerheartbeatcount", Help: "brokers that this controller has fenced",
-		each: controllerCount(func(c *status.Counts) uint64 { return c.Fencings })},
+		Strimzi: "kafka_controller_kafkacontroller_timedoutbrokerheartbeatcount",
+		Help:    "brokers that this controller has fenced, including at a graceful shutdown; Kafka counts expired heartbeat requests",
+		each:    controllerCount(func(c *status.Counts) uint64 { return c.Fencings })},
 	{JMX: kafkaController + "NewActiveControllersCount", Kind: Counter,
 		Strimzi: "kafka_controller_kafkacontroller_newactivecontrollerscount",
 		Help:    "changes of the active controller that this node has seen",
@@ -79,9 +80,10 @@ var controllerRows = []*Metric{
 				out(float64(max(0, n.At.UnixMilli()-b.MetadataTime)))
 			}
 		}},
-	{JMX: brokerMetadata, Attr: "metadata-load-error-count", Kind: Counter, Help: "metadata records that couldn't be read",
+	{JMX: brokerMetadata, Attr: "metadata-load-error-count", Kind: Counter,
+		Help: "fatal errors in reading or applying the metadata log",
 		each: brokerCount(func(c *status.Counts) uint64 { return c.MetadataErrors })},
-	{JMX: brokerMetadata, Attr: "metadata-apply-error-count", Kind: Counter, Help: "metadata records that couldn't be applied",
+	{JMX: brokerMetadata, Attr: "metadata-apply-error-count", Kind: Counter, Help: "the same count as metadata-load-error-count",
 		each: brokerCount(func(c *status.Counts) uint64 { return c.MetadataErrors })},
 	{JMX: metadataLoader + "CurrentMetadataVersion", Help: "finalised metadata.version",
 		each: perBroker(func(b *status.BrokerNumbers) float64 { return float64(b.MetadataLevel) })},

@@ -26,11 +26,11 @@ var groupRows = []*Metric{
 var exporterRows = []*Metric{
 	{Exporter: "kafka_brokers", Help: "brokers that are neither fenced nor shutting down",
 		each: activeOnly(func(c *status.ControllerNumbers, out emit) { out(float64(c.Summary.Brokers - c.Summary.BrokersFenced)) })},
-	{Exporter: "kafka_broker_info", Labels: []string{"address", "id"}, Help: "ID and address of each registered broker",
+	{Exporter: "kafka_broker_info", Labels: []string{"address", "id"}, Help: "1 for each registered broker",
 		each: activeOnly(func(c *status.ControllerNumbers, out emit) {
 			for _, b := range c.Brokers {
 				if len(b.Endpoints) > 0 {
-					out(float64(b.ID), b.Endpoints[0], id(b.ID))
+					out(1, b.Endpoints[0], id(b.ID))
 				}
 			}
 		})},

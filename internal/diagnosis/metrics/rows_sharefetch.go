@@ -43,7 +43,7 @@ var shareFetchRows = []*Metric{
 		func(g *sharefetch.GroupFetches) latency.Snapshot { return g.OpenPercent }),
 	ofWindowReads("FetchLockTimeMs", nil, "time for which a fetch reads a share partition exclusively",
 		func(w *sharefetch.WindowReads) latency.Snapshot { return w.LockTime }),
-	ofWindowReads("FetchLockRatio", wholePercent, "that time, as a percentage of the time since the previous read ended",
+	ofWindowReads("FetchLockRatio", wholePercent, "exclusive read time of a share partition, as a percentage of the time since the last read",
 		func(w *sharefetch.WindowReads) latency.Snapshot { return w.LockPercent }),
 	ofWindowReads("InFlightBatchMessageCount", math.Round, "offsets in a range at its first delivery",
 		func(w *sharefetch.WindowReads) latency.Snapshot { return w.RangeSize }),

@@ -34,7 +34,7 @@ var tieredRows = []*Metric{
 		func(c remoteCounters) int64 { return c.DeleteErrors }),
 	remoteCounter("BuildRemoteLogAuxStateRequestsPerSec", "downloads of the state with which a follower starts from tiered storage",
 		func(c remoteCounters) int64 { return c.AuxStateRequests }),
-	remoteCounter("BuildRemoteLogAuxStateErrorsPerSec", "failed downloads of that state",
+	remoteCounter("BuildRemoteLogAuxStateErrorsPerSec", "failed downloads of the state with which a follower starts from tiered storage",
 		func(c remoteCounters) int64 { return c.AuxStateErrors }),
 	remoteGauge("RemoteCopyLagBytes", "size of the closed segments that are not uploaded",
 		func(p *remotePartition) int64 { return p.LagBytes }),
