@@ -76,7 +76,7 @@ uses what the Kafka protocol exposes and lists the rest as unknown. With self,
 	c.Flags().BoolVar(&f.wait, "wait", false, "wait until stopping is safe; fail immediately if waiting cannot help")
 	c.Flags().DurationVar(&f.timeout, "timeout", 0, "with --wait: maximum time to wait, such as 10m; 0 means no limit")
 	c.Flags().BoolVar(&f.unavoidable, "accept-unavoidable", false,
-		"ignore impact that waiting cannot avoid: partitions whose replication factor is 1 or equals min.insync.replicas")
+		"ignore all impact that waiting cannot avoid, including offline partitions and the loss of the controller quorum's majority")
 	return c
 }
 

@@ -47,9 +47,9 @@ func NewConsume(env command.Env) *cobra.Command {
 values are written unchanged to a pipe or file. On a terminal, control
 characters are shown as escapes such as \u001b.
 
-With -o json, each line is an object with all fields of the record. Data that
-JSON strings cannot represent is also given in keyBase64, valueBase64 and
-headerList. tidemark produce --json reads this format.
+With -o json, each line is an object with the fields of the record; a null key
+is omitted. Data that JSON strings cannot represent is also given in keyBase64,
+valueBase64 and headerList. tidemark produce --json reads this format.
 
 --decode prints keys and values as JSON, using the schema registry or a guess.
 --schema-registry implies it. --key-format and --value-format choose a format,
