@@ -18,7 +18,7 @@ import (
 // faultCommands break and repair a cluster that tidemark dev runs in another terminal.
 func faultCommands(env command.Env) (out []*cobra.Command) {
 	for _, v := range [][2]string{
-		{"kill", "Kill nodes of the local cluster with SIGKILL; dev exits when none is left"},
+		{"kill", "Kill local nodes with SIGKILL; dev exits when none is left"},
 		{"pause", "Pause nodes of the local cluster, as if they were cut off"},
 		{"resume", "Resume paused nodes of the local cluster"},
 		{"restart", "Start or restart nodes of the local cluster"},
