@@ -13,7 +13,8 @@ import (
 func (l *Log) PrepareRetention(now time.Time, hw model.Offset) {
 	cfg, bound := l.config.Load(), hw
 	age, bytes := cfg.retentionLimits()
-	if l.retainsLocally(cfg) {
+	tiered := l.retainsLocally(cfg)
+	if tiered {
 		local := Config{Delete: cfg.Tier.Enabled, Retention: cfg.Tier.LocalRetention, RetentionBytes: cfg.Tier.LocalRetentionBytes}
 		age, bytes = local.retentionLimits()
 		bound = min(hw, l.RemoteEnd())
@@ -30,7 +31,7 @@ func (l *Log) PrepareRetention(now time.Time, hw model.Offset) {
 		if i > 0 && s.base > bound { // retention stops at the segment before it
 			return
 		}
-		if total -= s.size(); total >= bytes || s.size() == 0 { // no record of it decides
+		if total -= s.size(); total >= bytes || tiered && s.size() == 0 { // deleted whatever its age
 			continue
 		}
 		if newest, err := s.newest(); err != nil || now.UnixMilli()-newest <= age.Milliseconds() {

@@ -17,11 +17,12 @@ func (p *Partition) ExpireProducers(now time.Time, ttl time.Duration) int {
 func (p *Partition) ApplyRetention(now time.Time) (deleted int, err error) {
 	// A segment that is not prepared stays, and the next check tries again.
 	unprepared := p.log.PrepareLocalRetention(p.producersAt)
-	p.log.PrepareRetention(now, p.HighWatermark())
+	prepared := p.HighWatermark()
+	p.log.PrepareRetention(now, prepared)
 	p.appendMu.Lock()
 	defer p.appendMu.Unlock()
 	active := p.log.StableBase(p.log.End())
-	deleted, err = p.log.ApplyRetention(now, p.HighWatermark())
+	deleted, err = p.log.ApplyRetention(now, min(prepared, p.HighWatermark())) // a truncation can lower it
 	if err != nil {
 		return deleted, p.writeFailed(err)
 	}
