@@ -246,7 +246,7 @@ func (n *testNode) testPerf(t *testing.T) {
 	n.await(t, "topics describe load", "3 partitions")
 	n.steps(t, "", []step{
 		{"perf produce typo", 1, "create it with"},
-		{"perf produce load --record-size 2MB", 1, "max.message.bytes"},
+		{"perf produce load --record-size 2MB", 1, "does not fit the topic's max.message.bytes ("},
 		{"perf produce load --dry-run", 0, "stops after 100000 records"},
 		{"perf consume load", 1, "is empty"},
 		{"perf produce load -n 3000 --record-size 100 -o json", 0, `"records": 3000, "failed": 0, "bytes": 300000`},

@@ -37,6 +37,15 @@ func TestProduceNamesBadLines(t *testing.T) {
 	if code != 1 || !strings.Contains(errs, "line 1: the record exceeds the topic's max.message.bytes (200 bytes)") {
 		t.Errorf("exit code %d: %.500s", code, errs)
 	}
+	code, _, errs = n.client(t, strings.Repeat("a\n", 50)+strings.Repeat("x", 300)+strings.Repeat("\nb", 50), "produce", "small")
+	if code != 1 || strings.Count(errs, "the record exceeds") != 1 || !strings.Contains(errs, "line 51: the record exceeds") {
+		t.Errorf("exit code %d: %.500s", code, errs)
+	}
+	if got := n.must(t, "", "consume", "small", "--from-beginning", "--exit"); got != strings.Repeat("a\n", 50)+strings.Repeat("b\n", 50) {
+		t.Errorf("the lines that fit arrived as %q", got)
+	}
+	n.must(t, "", "topics", "create", "unlimited", "--config", "max.message.bytes=0")
+	n.must(t, strings.Repeat("x", 2<<20), "produce", "unlimited")
 	big := strings.Repeat("x", 2<<20)
 	code, out, errs := n.client(t, "a\n"+big+"\nb\n", "produce", "big", "-o", "json")
 	if code != 1 || !strings.Contains(errs, "line 2: the record exceeds the topic's max.message.bytes, or the 1048588 bytes") {

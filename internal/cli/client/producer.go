@@ -59,16 +59,22 @@ func (f *ProducerFlags) Options(conn *Flags) ([]kgo.Opt, error) {
 // DefaultRecordLimit is Kafka's default max.message.bytes.
 const DefaultRecordLimit = 1048588
 
+// UnknownRecordLimit stands for a max.message.bytes that could not be read.
+const UnknownRecordLimit = -1
+
 // RecordLimit returns the topic's max.message.bytes within the client's own limits, or
-// the default if it cannot be read. configured is the value itself, or 0.
+// the default if it cannot be read. configured is the value itself, or UnknownRecordLimit.
 func RecordLimit(ctx context.Context, admin *ops.Admin, topic string) (limit, configured int32) {
 	ctx, cancel := context.WithTimeout(ctx, StallTimeout)
 	defer cancel()
 	configs, _ := admin.Configs(ctx, ops.TopicConfigs(topic))
 	if value := configs["max.message.bytes"].Value; value != nil {
 		if n, err := strconv.ParseInt(*value, 10, 32); err == nil {
+			if n == 0 { // the broker decides: Tidemark accepts every batch, and Kafka none
+				return input.LineMax, 0
+			}
 			return int32(min(max(n, 1<<10), input.LineMax)), int32(n)
 		}
 	}
-	return DefaultRecordLimit, 0
+	return DefaultRecordLimit, UnknownRecordLimit
 }

@@ -27,7 +27,7 @@ type delivery struct {
 	env        command.Env
 	topic      string
 	limit      atomic.Int32 // size of a record, in bytes
-	configured int32        // the topic's max.message.bytes before the first record; 0 if unknown
+	configured int32        // the topic's max.message.bytes before the first record, or client.UnknownRecordLimit
 	partitions atomic.Int32 // the topic's last known partition count
 	rejected   atomic.Bool  // a broker returned POLICY_VIOLATION
 	quiet      bool         // report prints no count
@@ -44,7 +44,7 @@ type delivery struct {
 }
 
 func newDelivery(env command.Env, topic string) *delivery {
-	s := &delivery{env: env, topic: topic}
+	s := &delivery{env: env, topic: topic, configured: client.UnknownRecordLimit}
 	s.limit.Store(client.DefaultRecordLimit)
 	s.mu.pending = map[int]struct{}{}
 	return s
@@ -58,6 +58,10 @@ func (s *delivery) send(ctx context.Context, cl *kgo.Client, r *kgo.Record, line
 	s.mu.Unlock()
 	named := r.Partition
 	cl.Produce(ctx, r, func(_ *kgo.Record, err error) { s.done(line, named, err) })
+	if s.configured > 0 && s.configured < s.limit.Load() {
+		// The client cannot keep its batches this small, so each record gets its own.
+		_ = cl.Flush(ctx) // fails only after a signal, which the caller handles
+	}
 }
 
 func (s *delivery) done(line int, named int32, err error) {
@@ -95,12 +99,12 @@ func (s *delivery) describeError(named int32, err error) error {
 
 // tooLarge says when the limit was read, because it can change while the command runs.
 func tooLarge(limit, configured int32) error {
-	if configured == 0 {
+	if configured == client.UnknownRecordLimit {
 		return fmt.Errorf("the record exceeds the topic's max.message.bytes, or the %d bytes that this command allows "+
 			"if the topic is new or its configs cannot be read", limit)
 	}
 	if configured > limit {
-		return fmt.Errorf("the record exceeds the %d bytes that this command allows", limit)
+		return fmt.Errorf("the record exceeds the %d bytes that this command allows, or a lower limit that the broker now applies", limit)
 	}
 	return fmt.Errorf("the record exceeds the topic's max.message.bytes (%d bytes) as read when this command started, "+
 		"or a lower limit set since", configured)
