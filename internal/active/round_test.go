@@ -77,7 +77,10 @@ func TestOnlyHeartbeatsThatWaitedAreLate(t *testing.T) {
 	} {
 		c.decideOne(&request{ctx: t.Context(), req: r.req, at: c.now().Add(-r.waited)}, 0)
 	}
-	if got := c.LateHeartbeats(); got != 1 || len(c.waiting) != 3 {
-		t.Errorf("%d late heartbeats, and %d requests processed; want 1 and 3", got, len(c.waiting))
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	c.decideOne(&request{ctx: expired, req: &controller.BrokerHeartbeat{Broker: 7}, at: c.now().Add(-2 * lateHeartbeat)}, 0)
+	if got := c.LateHeartbeats(); got != 2 || len(c.waiting) != 3 {
+		t.Errorf("%d late heartbeats, and %d requests processed; want 2 and 3", got, len(c.waiting))
 	}
 }

@@ -193,6 +193,16 @@ func TestAnAcceptedOutageIsNotCalledSafe(t *testing.T) {
 	}
 }
 
+func TestAnAcceptedQuorumLossIsReportedForAFencedBroker(t *testing.T) {
+	c := cluster(t, "t 1,2,3")
+	fence(3)(c)
+	c.Voters = []Voter{{ID: 3, Alive: true}}
+	want := "broker 3 can be stopped with the impact that was accepted: 0 of 1 controllers would remain, but the quorum needs 1"
+	if v := c.MayStop(ids(3), true); !v.May || v.Sentence != want {
+		t.Errorf("%v %q, want %q", v.May, v.Sentence, want)
+	}
+}
+
 // A broker that runs and isn't in sync for want of space isn't to be started.
 func TestWhoIsFullIsToldToGetSpace(t *testing.T) {
 	for _, tc := range []struct {
