@@ -39,7 +39,7 @@ type configs map[string]string
 
 // limit returns a numeric config. A missing one, as on an older broker, limits nothing.
 func (c configs) limit(name string) int64 {
-	if n, err := strconv.ParseInt(c[name], 10, 64); err == nil && n >= 0 {
+	if n, err := strconv.ParseInt(c[name], 10, 64); err == nil && (n > 0 || n == 0 && name != maxMessageBytes) {
 		return n
 	}
 	return math.MaxInt64

@@ -51,6 +51,10 @@ func TestSettingsChangeAtRunTime(t *testing.T) {
 					t.Fatalf("max.message.bytes %d, want %d", got, c.batch)
 				}
 			}
+			n.apply(t, false, set("1", "message.max.bytes", "0"))
+			if got := n.MaxBatchBytes("a"); got != 1<<31-1 {
+				t.Fatalf("dead letters are limited to %d bytes in a topic without a limit", got)
+			}
 			if got := n.tuned.Load().disks.ProducerExpiry; got != 1234*time.Millisecond {
 				t.Fatalf("producer.id.expiration.ms %v", got)
 			}

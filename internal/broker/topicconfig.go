@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -75,9 +76,9 @@ func (b *Broker) lookup(img *metadata.Image, topic string) lookup {
 	return lookupFor(img, b.cfg.Self, topic, b.cfg.Defaults)
 }
 
-// MaxBatchBytes returns max.message.bytes of a topic, which need not be hosted here.
+// MaxBatchBytes returns max.message.bytes of a topic, which need not be hosted here. A config of 0 is no limit.
 func (b *Broker) MaxBatchBytes(topic string) int {
-	return int(b.lookup(b.Image(), topic).int("max.message.bytes", maxMessageBytes))
+	return cmp.Or(int(b.lookup(b.Image(), topic).int("max.message.bytes", maxMessageBytes)), math.MaxInt32)
 }
 
 func lookupFor(img *metadata.Image, id model.BrokerID, topic string, static map[string]string) lookup {

@@ -44,8 +44,8 @@ func TestProduceNamesBadLines(t *testing.T) {
 	if got := n.must(t, "", "consume", "small", "--from-beginning", "--exit"); got != strings.Repeat("a\n", 50)+strings.Repeat("b\n", 50) {
 		t.Errorf("the lines that fit arrived as %q", got)
 	}
-	n.must(t, "", "topics", "create", "unlimited", "--config", "max.message.bytes=0")
-	n.must(t, strings.Repeat("x", 2<<20), "produce", "unlimited")
+	n.must(t, "", "topics", "create", "unlimited", "--config", "max.message.bytes=0", "--config", "segment.bytes=3000000")
+	n.must(t, strings.Repeat(strings.Repeat("x", 2<<20)+"\n", 4), "produce", "unlimited")
 	big := strings.Repeat("x", 2<<20)
 	code, out, errs := n.client(t, "a\n"+big+"\nb\n", "produce", "big", "-o", "json")
 	if code != 1 || !strings.Contains(errs, "line 2: the record exceeds the topic's max.message.bytes, or the 1048588 bytes") {

@@ -90,6 +90,9 @@ func (c *call) batchLimit(topic string) int32 {
 	if err != nil {
 		n = c.o.BatchBytes
 	}
+	if n == 0 { // no limit; a segment of any size holds this much
+		n = 1 << 20
+	}
 	return int32(min(max(n, 512), batchMax))
 }
 

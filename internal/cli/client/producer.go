@@ -68,13 +68,21 @@ func RecordLimit(ctx context.Context, admin *ops.Admin, topic string) (limit, co
 	ctx, cancel := context.WithTimeout(ctx, StallTimeout)
 	defer cancel()
 	configs, _ := admin.Configs(ctx, ops.TopicConfigs(topic))
-	if value := configs["max.message.bytes"].Value; value != nil {
-		if n, err := strconv.ParseInt(*value, 10, 32); err == nil {
-			if n == 0 { // the broker decides: Tidemark accepts every batch, and Kafka none
-				return input.LineMax, 0
+	size := func(name string, otherwise int64) int64 {
+		if value := configs[name].Value; value != nil {
+			if n, err := strconv.ParseInt(*value, 10, 32); err == nil {
+				return n
 			}
-			return int32(min(max(n, 1<<10), input.LineMax)), int32(n)
 		}
+		return otherwise
 	}
-	return DefaultRecordLimit, UnknownRecordLimit
+	n := size("max.message.bytes", UnknownRecordLimit)
+	configured = int32(n)
+	switch n {
+	case UnknownRecordLimit:
+		n = DefaultRecordLimit
+	case 0: // Tidemark accepts any batch that fits a segment, and Kafka none
+		n = size("segment.bytes", DefaultRecordLimit)
+	}
+	return int32(min(max(n, 1<<10), input.LineMax)), configured
 }

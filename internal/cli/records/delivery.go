@@ -30,6 +30,7 @@ type delivery struct {
 	configured int32        // the topic's max.message.bytes before the first record, or client.UnknownRecordLimit
 	partitions atomic.Int32 // the topic's last known partition count
 	rejected   atomic.Bool  // a broker returned POLICY_VIOLATION
+	timedOut   atomic.Bool  // the last outcome was a delivery timeout
 	quiet      bool         // report prints no count
 	expiry     expiryCheck
 
@@ -58,13 +59,15 @@ func (s *delivery) send(ctx context.Context, cl *kgo.Client, r *kgo.Record, line
 	s.mu.Unlock()
 	named := r.Partition
 	cl.Produce(ctx, r, func(_ *kgo.Record, err error) { s.done(line, named, err) })
-	if s.configured > 0 && s.configured < s.limit.Load() {
-		// The client cannot keep its batches this small, so each record gets its own.
+	if s.configured > 0 && s.configured < s.limit.Load() && !s.timedOut.Load() {
+		// A full batch would exceed the topic's limit, so each record gets its own. During an outage,
+		// the records wait together, or their timeouts would add up.
 		_ = cl.Flush(ctx) // fails only after a signal, which the caller handles
 	}
 }
 
 func (s *delivery) done(line int, named int32, err error) {
+	s.timedOut.Store(errors.Is(err, kgo.ErrRecordTimeout))
 	switch {
 	case err == nil:
 		s.mu.Lock()
@@ -103,8 +106,8 @@ func tooLarge(limit, configured int32) error {
 		return fmt.Errorf("the record exceeds the topic's max.message.bytes, or the %d bytes that this command allows "+
 			"if the topic is new or its configs cannot be read", limit)
 	}
-	if configured > limit {
-		return fmt.Errorf("the record exceeds the %d bytes that this command allows, or a lower limit that the broker now applies", limit)
+	if configured == 0 || configured > limit {
+		return fmt.Errorf("the record exceeds the %d bytes that this command allows, or a lower limit of the broker", limit)
 	}
 	return fmt.Errorf("the record exceeds the topic's max.message.bytes (%d bytes) as read when this command started, "+
 		"or a lower limit set since", configured)
