@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/diagnosis/probe"
-	"tidemark/internal/forecast"
 	"tidemark/internal/model"
 	"tidemark/internal/status"
 )

@@ -18,8 +18,8 @@ import (
 	"tidemark/internal/replica"
 	"tidemark/internal/session"
 	"tidemark/internal/share"
-	"tidemark/internal/sharefetch"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharefetch"
+	"tidemark/internal/share/sharestate"
 	"tidemark/internal/txn"
 	"tidemark/internal/wire"
 

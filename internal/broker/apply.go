@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/journal"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
-	"tidemark/internal/mirrorfetch"
+	"tidemark/internal/mirror/mirrorfetch"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 )

@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/logdir"
 	"tidemark/internal/lostfound"
 	"tidemark/internal/metadata"
-	"tidemark/internal/mirrorfetch"
+	"tidemark/internal/mirror/mirrorfetch"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"

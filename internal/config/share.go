@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"tidemark/internal/model"
-	"tidemark/internal/shareconfig"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/shareconfig"
+	"tidemark/internal/share/sharestate"
 )
 
 // ShareState holds the settings of the share coordinator and of __share_group_state.

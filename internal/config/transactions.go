@@ -2,7 +2,7 @@ package config
 
 import (
 	"tidemark/internal/txn"
-	"tidemark/internal/txncoord"
+	"tidemark/internal/txn/txncoord"
 )
 
 // Transactions holds the settings of the transaction coordinator and of __transaction_state.

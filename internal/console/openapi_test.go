@@ -18,11 +18,11 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"tidemark/internal/admin"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/diagnosis/probe"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/diagnosis/requestlog"
 	"tidemark/internal/explain"
-	"tidemark/internal/forecast"
 	"tidemark/internal/journal"
 	"tidemark/internal/status"
 )

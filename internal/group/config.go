@@ -3,7 +3,7 @@ package group
 import (
 	"time"
 
-	"tidemark/internal/shareconfig"
+	"tidemark/internal/share/shareconfig"
 )
 
 // Config holds Kafka's settings of groups; zero values are not defaults, use

@@ -10,7 +10,7 @@ import (
 
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // AlterShareOffsets sets start offsets of a share group without members, which it creates if needed.

@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // An operation changes the group's state in the share coordinators, in three steps:

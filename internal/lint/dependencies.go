@@ -8,7 +8,7 @@ import (
 // independent lists packages that must not depend on others, even indirectly. The data path and the packages
 // that measure know nothing of those that decide about the cluster.
 var independent = []struct{ from, of string }{
-	{"partition", "explain"}, {"partition", "controller"}, {"readers", "explain"}, {"broker", "explain"}, {"api", "explain"},
+	{"partition", "explain"}, {"partition", "controller"}, {"diagnosis/readers", "explain"}, {"broker", "explain"}, {"api", "explain"},
 	{"api/data", "explain"}, {"diagnosis/probe", "explain"}, {"diagnosis/history", "explain"},
 }
 

@@ -41,7 +41,7 @@ func TestPlantedViolations(t *testing.T) {
 		{"host knows a core", "internal/corehost/x.go", `package corehost; import _ "tidemark/internal/group"`, "roles"},
 		{"host asks upwards", "internal/corehost/x.go", `package corehost; import _ "tidemark/internal/coordinator"`, "layers"},
 		{"kmsg in the engine", "internal/partition/x.go", `package partition; import _ "github.com/twmb/franz-go/pkg/kmsg"`, "kmsg"},
-		{"template", "internal/bundle/x.go", `package bundle; import _ "html/template"`, "templates"},
+		{"template", "internal/diagnosis/bundle/x.go", `package bundle; import _ "html/template"`, "templates"},
 		{"cobra template", "internal/cli/x.go", `package cli; func f() { c.SetHelpTemplate("") }`, "templates"},
 		{"bucket package", "internal/broker/util/x.go", `package util`, "names"},
 		{"sleep in a test", "internal/api/x_test.go", `package api; import "time"; var _ = time.Sleep`, "sleep"},

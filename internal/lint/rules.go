@@ -15,21 +15,23 @@ const modulePath = "tidemark"
 var layers = map[string]int{
 	"model": 0, "record": 0, "setting": 0, "invariants": 0, "beat": 0, "coreio": 0, "legible": 0,
 	"pattern": 0, "budget": 2, "mask": 1,
-	"acl": 1, "replica": 1, "producer": 1, "group": 1, "txn": 1, "metadata": 1, "controller": 1, "explain": 1, "quota": 1, "forecast": 1,
-	"placement":  1,
-	"sharestate": 1, "shareconfig": 1, "sharecoord": 3, "api/sharestate": 4,
-	"mirror": 1, "mirrorfetch": 3,
+	"acl": 1, "replica": 1, "producer": 1, "group": 1, "txn": 1, "metadata": 1, "controller": 1, "explain": 1, "quota": 1,
+	"diagnosis/forecast": 1,
+	"placement":          1,
+	"share/sharestate":   1, "share/shareconfig": 1, "share/sharecoord": 3, "api/sharestate": 4,
+	"mirror": 1, "mirror/mirrorfetch": 3,
 	"objstore": 2, "tier": 1, "tier/layout": 2, "tier/remotelog": 3,
 	"trustedtime": 1, "clockwatch": 3,
 	"recovery": 1, "health": 1, "pipeline": 1,
 	"diagnosis/replicastate": 1, "diagnosis/report": 1,
-	"vfs": 2, "commitlog": 2, "lostfound": 2, "wire": 2, "peer": 2, "latency": 2, "pause": 2, "patience": 2,
+	"vfs": 2, "commitlog": 2, "lostfound": 2, "wire": 2, "peer": 2, "latency": 2, "pause": 2, "diagnosis/patience": 2,
 	"serde":     2,
-	"purgatory": 3, "session": 3, "partition": 3, "fetcher": 3, "quorum": 3, "active": 3, "txncoord": 3,
-	"observer": 3, "corehost": 3, "coordinator": 3, "throttle": 3, "readers": 3, "logdir": 3, "stray": 3, "broker": 3, "journal": 3,
+	"purgatory": 3, "session": 3, "partition": 3, "fetcher": 3, "quorum": 3, "active": 3, "txn/txncoord": 3,
+	"observer": 3, "corehost": 3, "coordinator": 3, "throttle": 3,
+	"diagnosis/readers": 3, "logdir": 3, "stray": 3, "broker": 3, "journal": 3,
 	"api": 4, "auth": 4, "auth/jaas": 4,
 	"auth/bearer": 4, "auth/sasl": 4, "auth/keystore": 4, "auth/dn": 4, "auth/transport": 4, "auth/authority": 4,
-	"server": 4, "admin": 4, "status": 4, "bundle": 4, "preflight": 4,
+	"server": 4, "admin": 4, "status": 4, "diagnosis/bundle": 4, "preflight": 4,
 	"api/data": 4, "api/groups": 4, "api/cluster": 4, "api/configs": 4, "api/topics": 4, "api/nodes": 4, "api/security": 4,
 	"api/authentication": 4,
 	"api/apitest":        4, "api/txn": 4,
@@ -38,40 +40,41 @@ var layers = map[string]int{
 	"mirror/metasync":      5,
 	"tier/inventory":       3,
 	"diagnosis/requestlog": 3, "diagnosis/probe": 3, "diagnosis/history": 3, "diagnosis/metrics": 4,
-	"share": 1, "sharefetch": 3, "api/share": 4,
+	"share": 1, "share/sharefetch": 3, "api/share": 4,
 	"lint": 6, "sim": 6,
 	"diagnosis/clientrates": 3, "diagnosis/denials": 3, "diagnosis/sharefaults": 2, "diagnosis/dialcheck": 3,
 }
 
 // rooms are packages whose sub-packages have a layer and edges of their own.
-var rooms = []string{"api", "auth", "diagnosis", "tier", "mirror"}
+var rooms = []string{"api", "auth", "diagnosis", "tier", "mirror", "share", "txn"}
 
 // sameLayer lists, for layers in which packages may import each other, what each may import.
 var sameLayer = map[string][]string{
 	"mask":     {"acl", "metadata"},
 	"producer": {}, "recovery": {"metadata"}, "placement": {"metadata", "health"}, "replica": {"health", "pipeline"},
 	"controller": {"health", "metadata", "placement", "recovery", "quota", "acl", "mirror"}, "acl": {"metadata"},
-	"group": {"metadata", "sharestate", "shareconfig"}, "shareconfig": {"metadata"},
-	"sharecoord": {"purgatory", "partition", "corehost"}, "api/sharestate": {"api"},
-	"share": {"sharestate", "shareconfig"}, "sharefetch": {"purgatory", "partition"}, "api/share": {"api"},
+	"group": {"metadata", "share/sharestate", "share/shareconfig"}, "share/shareconfig": {"metadata"},
+	"share/sharecoord": {"purgatory", "partition", "corehost"}, "api/sharestate": {"api"},
+	"share": {"share/sharestate", "share/shareconfig"}, "share/sharefetch": {"purgatory", "partition"}, "api/share": {"api"},
 	"commitlog": {"vfs"}, "lostfound": {"vfs"}, "wire": {"vfs"}, "peer": {"wire"},
 	"purgatory": {"journal"}, "session": {"journal"},
 	"partition":   {"journal", "purgatory", "session"},
 	"fetcher":     {"journal", "purgatory", "session", "partition"},
 	"corehost":    {"purgatory", "partition"},
 	"coordinator": {"partition", "corehost"},
-	"txn":         {"metadata"}, "txncoord": {"purgatory", "partition", "corehost"},
+	"txn":         {"metadata"}, "txn/txncoord": {"purgatory", "partition", "corehost"},
 	"quorum": {"journal", "observer"},
 
-	"mirror": {"metadata", "producer", "replica"}, "mirrorfetch": {"partition", "purgatory"},
+	"mirror": {"metadata", "producer", "replica"}, "mirror/mirrorfetch": {"partition", "purgatory"},
 
 	"tier/layout": {"objstore"}, "tier/remotelog": {"partition"},
 
 	"active":   {"journal", "quorum"},
 	"observer": {"journal"},
 	"logdir":   {"stray", "journal", "purgatory", "partition"},
-	"broker":   {"journal", "purgatory", "session", "partition", "fetcher", "coordinator", "observer", "logdir", "mirrorfetch"},
-	"api":      {"auth", "server"},
+	"broker": {"journal", "purgatory", "session", "partition", "fetcher", "coordinator", "observer", "logdir",
+		"mirror/mirrorfetch"},
+	"api": {"auth", "server"},
 	// Areas of requests don't know each other, and what they share knows none of them.
 	"api/data": {"api", "server"}, "api/groups": {"api"}, "api/cluster": {"api"}, "api/configs": {"api"}, "api/topics": {"api"},
 	"api/security": {"api", "auth/sasl"}, "api/authentication": {"api", "server", "auth/sasl"},
@@ -79,7 +82,7 @@ var sameLayer = map[string][]string{
 	"auth/jaas": {"auth"}, "auth/bearer": {"auth", "auth/sasl"},
 	"auth/sasl": {"auth"}, "auth/keystore": {"auth"}, "auth/authority": {"auth/keystore"},
 	"auth/transport": {"auth", "auth/keystore", "auth/dn"},
-	"status":         {"api", "server"}, "bundle": {"status"},
+	"status":         {"api", "server"}, "diagnosis/bundle": {"status"},
 	"admin":             {"auth", "server", "status", "diagnosis/metrics"},
 	"diagnosis/metrics": {"server", "status"}, "diagnosis/history": {"journal"},
 	"backup": {"ops"}, "mirror/metasync": {"ops"},
@@ -89,7 +92,7 @@ var sameLayer = map[string][]string{
 		"diagnosis/replicastate", "diagnosis/report", "mirror"},
 	"diagnosis/replicastate": {"replica", "pipeline"},
 	"diagnosis/report":       {"diagnosis/replicastate", "health", "pipeline", "recovery", "trustedtime", "mirror"},
-	"forecast":               {"metadata", "recovery", "controller", "placement"},
+	"diagnosis/forecast":     {"metadata", "recovery", "controller", "placement"},
 }
 
 var impure = []string{"os", "net", "context", "sync", "log/slog", "math/rand", "math/rand/v2", "os/exec", "io/ioutil", "crypto/rand"}
@@ -246,10 +249,13 @@ func checkSleep(f *File) []Violation {
 	return out
 }
 
+// namesCauses are the pure packages that interpret evidence.
+var namesCauses = []string{"explain", "diagnosis/replicastate", "diagnosis/report"}
+
 // checkCauses keeps explanations out of the files with rules: these emit evidence,
 // and package explain says what it means.
 func checkCauses(f *File) []Violation {
-	if !isPure(f) || layers[f.pkg()] != 1 || f.pkg() == "explain" || strings.HasPrefix(f.pkg(), "diagnosis/") {
+	if !isPure(f) || layers[f.pkg()] != 1 || slices.Contains(namesCauses, f.pkg()) {
 		return nil
 	}
 	var out []Violation

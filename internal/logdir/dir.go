@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 
 	"tidemark/internal/commitlog"
+	"tidemark/internal/diagnosis/patience"
 	"tidemark/internal/journal"
 	"tidemark/internal/model"
-	"tidemark/internal/patience"
 	"tidemark/internal/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/record"
 	"tidemark/internal/share"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 	"tidemark/internal/wire"
 	"tidemark/test/wait"
 

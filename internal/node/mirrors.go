@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/mirror"
-	"tidemark/internal/mirrorfetch"
+	"tidemark/internal/mirror/mirrorfetch"
 )
 
 // openMirrors starts nothing until this broker leads a mirror topic.

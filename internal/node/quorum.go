@@ -26,7 +26,7 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
 	"tidemark/internal/controller"
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/observer"

@@ -6,8 +6,8 @@ import (
 
 	"tidemark/internal/api/share"
 	"tidemark/internal/model"
-	"tidemark/internal/sharecoord"
-	"tidemark/internal/sharefetch"
+	"tidemark/internal/share/sharecoord"
+	"tidemark/internal/share/sharefetch"
 )
 
 // openSharePartitions builds the partition leader's side of share groups, and registers its APIs.

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"
-	"tidemark/internal/sharecoord"
+	"tidemark/internal/share/sharecoord"
 )
 
 // openShareState builds the share coordinator. The broker is opened afterwards.

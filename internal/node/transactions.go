@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"
-	"tidemark/internal/txncoord"
+	"tidemark/internal/txn/txncoord"
 )
 
 // openTransactions builds the transaction coordinator. The broker is opened afterwards.

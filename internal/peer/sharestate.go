@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

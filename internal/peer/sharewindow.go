@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

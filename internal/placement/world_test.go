@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tidemark/internal/controller"
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 	"tidemark/internal/txn"
 )
 

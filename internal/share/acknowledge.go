@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // The acknowledgement types, with Kafka's IDs.

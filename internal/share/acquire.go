@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // overrunMax limits how far a range is rounded up to the end of a batch. A compressed batch can hold

@@ -1,6 +1,6 @@
 package share
 
-import "tidemark/internal/sharestate"
+import "tidemark/internal/share/sharestate"
 
 // DeadLetter is a range of records for the dead-letter queue.
 type DeadLetter struct {

@@ -1,6 +1,6 @@
 package share
 
-import "tidemark/internal/sharestate"
+import "tidemark/internal/share/sharestate"
 
 // Holders returns the members that have acquired records.
 func (w *Window) Holders() map[string]bool {

@@ -3,7 +3,7 @@ package share
 import (
 	"time"
 
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // prolong starts the lock duration of an acquired run.

@@ -11,8 +11,8 @@ import (
 
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
-	"tidemark/internal/shareconfig"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/shareconfig"
+	"tidemark/internal/share/sharestate"
 	"tidemark/test/level"
 )
 

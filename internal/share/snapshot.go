@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // Counts are numbers of offsets since the window was loaded.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"tidemark/internal/model"
-	"tidemark/internal/shareconfig"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/shareconfig"
+	"tidemark/internal/share/sharestate"
 )
 
 // Window is the state of one share partition on its leader. It is not safe for concurrent use.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"tidemark/internal/model"
-	"tidemark/internal/shareconfig"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/shareconfig"
+	"tidemark/internal/share/sharestate"
 )
 
 // story drives one window over a log that has batches of ten records unless a test replaces them.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // WriteID numbers the state writes of a window from 1.

@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/api"
 	"tidemark/internal/controller"
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"

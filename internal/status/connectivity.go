@@ -3,9 +3,9 @@ package status
 import (
 	"slices"
 
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/diagnosis/probe"
 	"tidemark/internal/diagnosis/report"
-	"tidemark/internal/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/observer"

@@ -3,7 +3,7 @@ package status
 import (
 	"sync/atomic"
 
-	"tidemark/internal/patience"
+	"tidemark/internal/diagnosis/patience"
 	"tidemark/internal/vfs"
 )
 

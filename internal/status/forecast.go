@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"tidemark/internal/controller"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/diagnosis/replicastate"
 	"tidemark/internal/diagnosis/report"
-	"tidemark/internal/forecast"
 	"tidemark/internal/mask"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"

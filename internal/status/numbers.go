@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/budget"
 	"tidemark/internal/coordinator"
+	"tidemark/internal/diagnosis/readers"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/diagnosis/requestlog"
 	"tidemark/internal/explain"
@@ -13,13 +14,12 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/quorum"
-	"tidemark/internal/readers"
 	"tidemark/internal/server"
-	"tidemark/internal/sharecoord"
-	"tidemark/internal/sharefetch"
+	"tidemark/internal/share/sharecoord"
+	"tidemark/internal/share/sharefetch"
 	"tidemark/internal/throttle"
 	"tidemark/internal/tier/remotelog"
-	"tidemark/internal/txncoord"
+	"tidemark/internal/txn/txncoord"
 )
 
 // Counts are the counters of the answering node; each only grows.

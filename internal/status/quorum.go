@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"

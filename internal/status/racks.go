@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/diagnosis/forecast"
+	"tidemark/internal/diagnosis/readers"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
-	"tidemark/internal/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/readers"
 )
 
 // membersMax limits the group members in one coordinator's report.

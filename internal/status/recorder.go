@@ -9,12 +9,12 @@ import (
 
 	"tidemark/internal/beat"
 	"tidemark/internal/diagnosis/history"
+	"tidemark/internal/diagnosis/patience"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/latency"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
-	"tidemark/internal/patience"
 	"tidemark/internal/wire"
 )
 

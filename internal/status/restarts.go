@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/diagnosis/probe"
 	"tidemark/internal/explain"
-	"tidemark/internal/forecast"
 	"tidemark/internal/metadata"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
-	"tidemark/internal/forecast"
 	"tidemark/internal/journal"
 	"tidemark/internal/mask"
 	"tidemark/internal/metadata"

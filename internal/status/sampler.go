@@ -5,8 +5,8 @@ import (
 
 	"tidemark/internal/beat"
 	"tidemark/internal/diagnosis/history"
+	"tidemark/internal/diagnosis/patience"
 	"tidemark/internal/diagnosis/report"
-	"tidemark/internal/patience"
 	"tidemark/internal/vfs"
 )
 

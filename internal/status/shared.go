@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"tidemark/internal/beat"
+	"tidemark/internal/diagnosis/patience"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
 	"tidemark/internal/model"
-	"tidemark/internal/patience"
 )
 
 // A scrape never evaluates the cluster-wide rules. A scraped node refreshes its findings in the background

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // surveyShares looks at each loaded window once. Reports and the periodic survey share the result.

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
 	"tidemark/internal/record"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 	"tidemark/test/apachekafka"
 	"tidemark/test/level"
 	"tidemark/test/wait"

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/test/cluster"
 	"tidemark/test/level"
 	"tidemark/test/wait"

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/model"
 	"tidemark/test/cluster"
 	"tidemark/test/wait"

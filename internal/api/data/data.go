@@ -11,12 +11,12 @@ import (
 
 	"tidemark/internal/api"
 	"tidemark/internal/budget"
+	"tidemark/internal/diagnosis/readers"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/purgatory"
-	"tidemark/internal/readers"
 	"tidemark/internal/server"
 	"tidemark/internal/session"
 	"tidemark/internal/wire"

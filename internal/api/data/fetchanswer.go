@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"tidemark/internal/api"
+	"tidemark/internal/diagnosis/readers"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/pipeline"
-	"tidemark/internal/readers"
 	"tidemark/internal/session"
 	"tidemark/internal/wire"
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"tidemark/internal/api"
+	"tidemark/internal/diagnosis/readers"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/readers"
 )
 
 // consumer caches the identity of the consumer on a connection.

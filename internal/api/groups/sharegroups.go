@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/group"
-	"tidemark/internal/sharecoord"
+	"tidemark/internal/share/sharecoord"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/budget"
 	"tidemark/internal/group"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/share"
-	"tidemark/internal/sharefetch"
+	"tidemark/internal/share/sharefetch"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"

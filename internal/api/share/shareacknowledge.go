@@ -3,7 +3,7 @@ package share
 import (
 	"tidemark/internal/api"
 	"tidemark/internal/model"
-	"tidemark/internal/sharefetch"
+	"tidemark/internal/share/sharefetch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/api"
 	"tidemark/internal/model"
-	"tidemark/internal/sharefetch"
+	"tidemark/internal/share/sharefetch"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"

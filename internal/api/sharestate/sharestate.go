@@ -9,8 +9,8 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
-	"tidemark/internal/sharecoord"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharecoord"
+	"tidemark/internal/share/sharestate"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"

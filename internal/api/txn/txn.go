@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/model"
 	"tidemark/internal/txn"
-	"tidemark/internal/txncoord"
+	"tidemark/internal/txn/txncoord"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
 	"tidemark/internal/placement"

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/controller"
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"

@@ -14,11 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/bundle"
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
+	"tidemark/internal/diagnosis/bundle"
 	"tidemark/internal/legible"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"

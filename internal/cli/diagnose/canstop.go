@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/output"
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/legible"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"tidemark/internal/cli/command"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/diagnosis/replicastate"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
-	"tidemark/internal/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/status"

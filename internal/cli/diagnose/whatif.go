@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/legible"
 	"tidemark/internal/peer"
 )

@@ -14,7 +14,7 @@ import (
 
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/output"
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
 )

@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/coreio"
 	"tidemark/internal/record"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // decodeShareStateRecord prints the fields in the order of the record, as Kafka does.

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/diagnosis/readers"
 	"tidemark/internal/diagnosis/replicastate"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
-	"tidemark/internal/readers"
 	"tidemark/internal/replica"
 	"tidemark/internal/status"
 )

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/latency"
-	"tidemark/internal/sharefetch"
+	"tidemark/internal/share/sharefetch"
 	"tidemark/internal/status"
 )
 

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/corehost"
 	"tidemark/internal/latency"
 	"tidemark/internal/metadata"
-	"tidemark/internal/sharecoord"
+	"tidemark/internal/share/sharecoord"
 	"tidemark/internal/status"
 )
 

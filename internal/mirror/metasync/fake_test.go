@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
-	"tidemark/internal/mirrorfetch"
+	"tidemark/internal/mirror/mirrorfetch"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
 	"tidemark/internal/peer"

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
-	"tidemark/internal/mirrorfetch"
+	"tidemark/internal/mirror/mirrorfetch"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/purgatory"

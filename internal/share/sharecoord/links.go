@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // Peer is a connection to another broker; *peer.Conn is one. The entries of a state request belong to one

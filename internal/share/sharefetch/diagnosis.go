@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/diagnosis/sharefaults"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // Faults returns the share partitions whose state requests, and those whose dead letters, have failed last.

@@ -24,8 +24,8 @@ import (
 	"tidemark/internal/record"
 	"tidemark/internal/replica"
 	"tidemark/internal/share"
-	"tidemark/internal/shareconfig"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/shareconfig"
+	"tidemark/internal/share/sharestate"
 	"tidemark/internal/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // Peer is a connection to a broker; *peer.Conn is one.

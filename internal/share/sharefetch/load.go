@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/share"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // loadLocked begins to read the stored state, which also fences the partition's previous leader.

@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/diagnosis/sharefaults"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // Positions lists the share partitions whose state this broker holds, except in partitions that it is still loading.

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // Coordinator is this broker's share coordinator; *sharecoord.Coordinator is one.

@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
 	"tidemark/internal/share"
-	"tidemark/internal/shareconfig"
+	"tidemark/internal/share/shareconfig"
 )
 
 const (

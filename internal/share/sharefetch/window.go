@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/share"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // errReplaced ends the fetches of a window that must be loaded again. Clients do not see it.

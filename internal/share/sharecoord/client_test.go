@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 // fakeBrokers are the other brokers. Brokers 2 and 3 lead one partition of __share_group_state each, and

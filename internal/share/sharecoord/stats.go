@@ -5,7 +5,7 @@ import (
 	"tidemark/internal/latency"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 type meters struct{ writes latency.Histogram }

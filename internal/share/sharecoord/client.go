@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 const (

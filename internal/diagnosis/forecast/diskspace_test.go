@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/forecast"
+	"tidemark/internal/diagnosis/forecast"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )

@@ -17,8 +17,8 @@ import (
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"
 	"tidemark/internal/purgatory"
-	"tidemark/internal/shareconfig"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/shareconfig"
+	"tidemark/internal/share/sharestate"
 )
 
 // Errors of a request or of one of its partitions, besides those of packages share and partition.

@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/producer"
 	"tidemark/internal/record"
 	"tidemark/internal/share"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/share/sharestate"
 )
 
 func TestFetchAndAcknowledge(t *testing.T) {
