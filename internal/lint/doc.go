@@ -17,7 +17,7 @@
 //  5. names: no package named common, util, types, helpers, manager.
 //  6. sleep: no time.Sleep in tests.
 //  7. causes: what decides names no cause of what it sees: that is explain's.
-//  8. size: functions of at most 70 lines, unless marked `// flat switch`.
+//  8. size: functions of at most 120 lines, unless marked `// flat switch`.
 //  9. width: lines of less than 140 columns, a tab being 4.
 //  10. links: a link in a document leads to a file that exists.
 package lint

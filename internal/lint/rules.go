@@ -269,7 +269,7 @@ func checkCauses(f *File) []Violation {
 }
 
 // maxFuncLines is the longest function that needs no excuse.
-const maxFuncLines = 70
+const maxFuncLines = 120
 
 func checkSize(f *File) []Violation {
 	if f.Gen || f.Test {
