@@ -14,11 +14,12 @@ import (
 const (
 	FirstRelease  = "dca0dec"
 	SecondRelease = "fbca892"
-	LatestRelease = "c9e85011"
+	ThirdRelease  = "c9e85011"
+	FourthRelease = "bb85bf92"
 )
 
 // Releases lists every release that users may upgrade from, oldest first.
-var Releases = []string{FirstRelease, SecondRelease, LatestRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease}
 
 // DisableShareGroups lets the releases up to c9e85011 run in a cluster that this build has formatted.
 func (c *Cluster) DisableShareGroups() {

@@ -130,7 +130,7 @@ func TestBrokerThatClientsCannotUseIsDemoted(t *testing.T) {
 	cluster.WaitISR(t, c.Node(1).Addr(), "led-by-3", 3, healed)
 	rolledBack := c.Node(2) // its release does not know this fault, and skips the entry
 	rolledBack.Stop()
-	rolledBack.Program = cluster.BuildRelease(t, cluster.LatestRelease)
+	rolledBack.Program = cluster.BuildRelease(t, cluster.ThirdRelease)
 	rolledBack.Start()
 	rolledBack.WaitReady()
 	cluster.WaitISR(t, c.Node(1).Addr(), "led-by-3", 3, healed)

@@ -70,7 +70,7 @@ func TestMinRacksExplainsABrokerWithoutARack(t *testing.T) {
 
 func TestMinRacksAndThePreviousRelease(t *testing.T) {
 	level.Long(t)
-	old := cluster.BuildRelease(t, cluster.LatestRelease)
+	old := cluster.BuildRelease(t, cluster.ThirdRelease)
 	roles := map[int]string{1: "broker,controller", 2: "broker"}
 	c := cluster.New(t, cluster.Options{Nodes: 2, Program: old, Roles: func(id int) string { return roles[id] }})
 	first, second := c.Node(1), c.Node(2)
@@ -116,7 +116,7 @@ func TestPreviousReleaseCannotBecomeAVoter(t *testing.T) {
 	start(c.Node(2))
 	prints(t, first.Addr(), "config set --cluster min.insync.racks=2", "Updated")
 
-	third.Program = cluster.BuildRelease(t, cluster.LatestRelease)
+	third.Program = cluster.BuildRelease(t, cluster.ThirdRelease)
 	start(third, "--no-initial-controllers")
 	prints(t, first.Addr(), "quorum add 3 --yes", "controller 3 runs an older Tidemark release, which does not enforce")
 	third.Stop()

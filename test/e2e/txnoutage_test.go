@@ -106,7 +106,7 @@ func TestCoordinatorRecoversWithAnOlderPartitionLeader(t *testing.T) {
 	old := c.Join(2, "controller.quorum.bootstrap.servers="+c.Controllers())
 	old.WaitReady()
 	old.Stop()
-	old.Program = cluster.BuildRelease(t, cluster.LatestRelease)
+	old.Program = cluster.BuildRelease(t, cluster.ThirdRelease)
 	startAll(old)
 	cluster.CreateTopic(t, c.Bootstrap(), "orders", 2, 1, nil) // one partition on each broker
 	var loseTails func()
@@ -120,7 +120,7 @@ func TestCoordinatorRecoversWithAnOlderPartitionLeader(t *testing.T) {
 // A coordinator of the latest release does not recover by itself.
 func TestAbortUnderACoordinatorThatIsBehind(t *testing.T) {
 	level.Long(t)
-	c := txnOutageCluster(t, cluster.Options{Nodes: 1, Program: cluster.BuildRelease(t, cluster.LatestRelease)})
+	c := txnOutageCluster(t, cluster.Options{Nodes: 1, Program: cluster.BuildRelease(t, cluster.ThirdRelease)})
 	c.Expect(cluster.RecordLoss)
 	n, operator := c.Node(1), txnOperator{t, c.Bootstrap()}
 	cluster.CreateTopic(t, c.Bootstrap(), "orders", 1, 1, nil)
@@ -154,7 +154,7 @@ func TestAbortUnderACoordinatorThatIsBehind(t *testing.T) {
 // verification. The directory changes hands with the latest release in between.
 func TestDeletedTransactionIndexExposesNothing(t *testing.T) {
 	level.Integration(t)
-	old, current := cluster.BuildRelease(t, cluster.LatestRelease), cluster.Binary(t)
+	old, current := cluster.BuildRelease(t, cluster.ThirdRelease), cluster.Binary(t)
 	c := txnOutageCluster(t, cluster.Options{Nodes: 1, Program: old})
 	n := c.Node(1)
 	n.Expect("txnindex")

@@ -29,7 +29,7 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 // On distant links, the upgraded brokers pipeline with each other while the release leads and follows them.
 func TestRollingUpgradeAtADistance(t *testing.T) {
 	level.Long(t)
-	before := cluster.BuildRelease(t, cluster.LatestRelease)
+	before := cluster.BuildRelease(t, cluster.ThirdRelease)
 	rollForwardAndBack(t, distantCluster(t, cluster.Options{Program: before}), before)
 }
 
