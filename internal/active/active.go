@@ -29,6 +29,7 @@ var (
 // Quorum is the replicated log underneath; *quorum.Node is one.
 type Quorum interface {
 	OnLeadership(func(quorum.View))
+	View() quorum.View
 	Image() *metadata.Image
 	Propose(ctx context.Context, epoch model.LeaderEpoch, b record.Batch) (model.Offset, error)
 }
@@ -340,9 +341,7 @@ func (c *Controller) onOutcome(out outcome) {
 // rejoin looks whether this node became leader again while a proposal of the
 // old term was in flight.
 func (c *Controller) rejoin() {
-	if v, ok := c.cfg.Quorum.(interface{ View() quorum.View }); ok {
-		c.onLeadership(v.View())
-	}
+	c.onLeadership(c.cfg.Quorum.View())
 }
 
 // answer completes everything that waits.

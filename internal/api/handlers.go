@@ -152,6 +152,8 @@ const namedCost = 832
 // decodedMin is the size from which on other requests are walked twice for it.
 const decodedMin = 64 << 10
 
+var _ server.Weigher = (*Handlers)(nil)
+
 // Weigh implements server.Weigher.
 func (h *Handlers) Weigh(head wire.Header, body []byte) int {
 	switch a := h.handler(head.Key); {

@@ -132,3 +132,6 @@ func (c *Coordinator) PartitionOf(id string) int32 {
 	}
 	return group.PartitionOf(id, int32(len(t.Partitions)))
 }
+
+// The host finds these methods by type assertion, and would otherwise skip transaction markers.
+var _ corehost.TxnCore = (*group.Core)(nil)

@@ -128,3 +128,5 @@ func (w *watchdog) leaderResponds() bool {
 		return false
 	}
 }
+
+var _ watchedLeader = (*peer.Conn)(nil)

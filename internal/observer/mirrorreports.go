@@ -8,6 +8,8 @@ import (
 	"tidemark/internal/peer"
 )
 
+var _ mirrorController = (*peer.Conn)(nil)
+
 // mirrorController is a Controller that accepts mirror reports, as *peer.Conn does.
 type mirrorController interface {
 	ReportMirrors(context.Context, model.BrokerID, model.BrokerEpoch, []mirror.Report) (peer.Code, error)

@@ -49,6 +49,9 @@ type Coordinator struct {
 	cancel context.CancelFunc
 }
 
+// The host finds this method by type assertion. Pruning is safe only if the core knows its offsets.
+var _ corehost.OffsetCore = (*sharestate.Core)(nil)
+
 // New returns a Coordinator that hosts nothing yet.
 func New(cfg Config) *Coordinator {
 	c := &Coordinator{cfg: cfg, links: links{dial: cfg.Dial}}
