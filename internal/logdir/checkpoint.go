@@ -66,7 +66,7 @@ func (d *Dir) writeHighWatermarks() {
 	d.checkpoint(commitlog.HighWatermarkCheckpoint, func(r *Replica) (model.Offset, bool) { return r.promised(), true })
 }
 
-// Rewind implements partition.Rewinder.
+// Rewind implements partition.Storage.
 func (r *Replica) Rewind() error {
 	if r.gone.Load() {
 		return nil

@@ -50,6 +50,7 @@ func (h *host) Emit(e journal.Event) {
 }
 func (h *host) Rolled(*Partition, model.Offset) {}
 func (h *host) CutBelow(*Partition) error       { h.lowered++; return h.unwritable }
+func (h *host) Rewind() error                   { return h.unwritable }
 func (h *host) Failed(_ *Partition, err error)  { h.failed = err }
 
 func (h *host) open(clean bool, hw model.Offset) {

@@ -35,12 +35,6 @@ type Saver interface {
 	Save(p *Partition, off model.Offset) error
 }
 
-// Rewinder is a Storage that keeps a checkpoint of the high watermark.
-type Rewinder interface {
-	// Rewind writes that checkpoint now, because the high watermark was lowered on purpose.
-	Rewind() error
-}
-
 // mirroring is the state of a replica that rejects local writers.
 type mirroring struct {
 	MirrorRole
@@ -130,8 +124,8 @@ func (p *Partition) leadMirror(next MirrorRole) error {
 		}
 		return nil
 	case reset.Restart:
-		lowered := reset.To < p.HighWatermark()
-		if p.setCommitted(reset.To); lowered {
+		p.setCommitted(reset.To)
+		if reset.To < p.log.End() {
 			if err := p.rewind(); err != nil {
 				return err
 			}
@@ -148,10 +142,11 @@ func (p *Partition) leadMirror(next MirrorRole) error {
 // rewind precedes the removal of committed records. After a crash, a log that ends below its checkpoint would count as
 // having lost them, and its replica would refuse to lead.
 func (p *Partition) rewind() error {
-	if r, ok := p.storage.(Rewinder); ok {
-		if err := r.Rewind(); err != nil {
-			return p.failed(err)
-		}
+	if p.storage == nil { // no log directory, so no checkpoint
+		return nil
+	}
+	if err := p.storage.Rewind(); err != nil {
+		return p.failed(err)
 	}
 	return nil
 }

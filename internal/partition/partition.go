@@ -28,7 +28,7 @@ type Sender interface {
 }
 
 // Storage is told what the keeper of the log directory must do. No lock of
-// the partition is held, except appendMu for CutBelow.
+// the partition is held, except appendMu for CutBelow and Rewind.
 type Storage interface {
 	// Rolled: flush the log up to the offset, some time if a segment was closed,
 	// and as soon as possible with flush on ack; then call Flushed and Perform.
@@ -37,6 +37,9 @@ type Storage interface {
 	// both checkpoints before anything else is appended. An error: they can't be
 	// written, so nothing may be.
 	CutBelow(p *Partition) error
+	// Rewind writes the high watermark checkpoint now, because a mirror has lowered
+	// the high watermark on purpose. After an error, the log must not be truncated.
+	Rewind() error
 	// Failed: the directory does not work any more.
 	Failed(p *Partition, err error)
 }

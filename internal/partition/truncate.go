@@ -55,10 +55,11 @@ func (p *Partition) truncate(off model.Offset, why replica.Reason) error {
 		p.hw.Store(int64(off))
 		p.lso.Store(min(p.lso.Load(), int64(off)))
 		p.mu.Unlock()
-		if why == replica.ReasonMirrored {
-			if err := p.rewind(); err != nil {
-				return err
-			}
+	}
+	// A follower may have adopted its leader's lower high watermark already, while its checkpoint has the old one.
+	if why == replica.ReasonMirrored && off < p.log.End() {
+		if err := p.rewind(); err != nil {
+			return err
 		}
 	}
 	info, err := p.log.TruncateTo(off)

@@ -334,5 +334,11 @@ func (b *broker) CutBelow(*partition.Partition) error {
 	return b.disk.failed
 }
 
+// Rewind implements partition.Storage.
+func (b *broker) Rewind() error {
+	b.checkpoint()
+	return b.disk.failed
+}
+
 // Failed implements partition.Storage.
 func (b *broker) Failed(_ *partition.Partition, err error) { b.trouble("partition failed", err) }

@@ -166,6 +166,7 @@ type broker struct {
 	report     *mirror.Report
 	checked    [4]int64
 	kept       map[string]bool // by Removing
+	diverged   bool            // it has lost records below its checkpoint, as after an unclean election
 }
 
 func (b *broker) String() string { return fmt.Sprint(b.c.name, b.id) }
@@ -221,6 +222,10 @@ func (b *broker) apply(index int) {
 				TimestampBeforeMax: 1 << 50, TimestampAfterMax: 1 << 50},
 			LogOptions: commitlog.Options{FS: b.fs, Dir: "/t-0", Config: w.log, LogStart: b.checkpoint.start, Now: w.clock}})
 		w.must(err)
+		// A log that was truncated inside a compacted gap reopens at the end of its last batch.
+		if w.log.Compact && b.p.LogEnd() < b.checkpoint.hw {
+			b.diverged = true
+		}
 	}
 	s := partition.State{Leader: mp.Leader, LeaderEpoch: mp.LeaderEpoch, PartitionEpoch: mp.PartitionEpoch, Replicas: mp.Replicas,
 		ISR:    mp.ISR,
@@ -253,6 +258,7 @@ func (b *broker) perform() {
 	var ready purgatory.Ready
 	b.p.Perform(&ready)
 	ready.Run()
+	b.checkCheckpoint()
 	b.check()
 }
 
@@ -267,14 +273,28 @@ func (b *broker) Failed(_ *partition.Partition, err error)             { b.c.w.m
 func (b *broker) Suspect(*partition.Partition, model.Offset, string)   {}
 
 func (b *broker) Removing(_ *partition.Partition, off model.Offset, _ replica.Reason) {
+	b.diverged = true
 	for _, batch := range b.batches(max(off, b.p.LogStart()), b.p.LogEnd()) {
 		b.kept[string(batch)] = true
 	}
 }
 
-func (b *broker) CutBelow(p *partition.Partition) error {
-	b.checkpoint.hw = min(b.checkpoint.hw, p.HighWatermark())
+// CutBelow leaves the high watermark checkpoint unchanged, as package logdir does.
+func (b *broker) CutBelow(*partition.Partition) error { return nil }
+
+func (b *broker) Rewind() error {
+	b.checkpoint.hw = min(b.checkpoint.hw, b.p.HighWatermark())
 	return nil
+}
+
+// checkCheckpoint fails if a crash now would make a deliberate truncation look like a loss of committed records.
+func (b *broker) checkCheckpoint() {
+	if b.checkpoint.hw <= b.p.HighWatermark() {
+		b.diverged = false
+	}
+	if end := b.p.LogEnd(); b.checkpoint.hw > end && !b.diverged {
+		b.c.w.failf("CheckpointWithinLog: the log of %s ends at %d, below its checkpointed high watermark %d", b, end, b.checkpoint.hw)
+	}
 }
 
 func (b *broker) Save(_ *partition.Partition, off model.Offset) error {
