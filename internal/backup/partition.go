@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/backoff"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
 	"tidemark/internal/record"
@@ -23,9 +24,13 @@ const stallTimeout = time.Minute
 
 func retry(ctx context.Context, transient func(error) bool, try func() error) error {
 	began := time.Now()
-	for wait := 10 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	delays := backoff.New(10*time.Millisecond, time.Second)
+	for {
 		err := try()
-		if err == nil || !transient(err) || time.Since(began) > stallTimeout || pause(ctx, wait) != nil {
+		if err == nil || !transient(err) || time.Since(began) > stallTimeout {
+			return err
+		}
+		if !delays.Wait(ctx) {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/beat"
 	"tidemark/internal/model"
 	"tidemark/internal/trustedtime"
@@ -21,7 +22,8 @@ const (
 
 // Run samples the peers until ctx ends.
 func (w *Watch) Run(ctx context.Context) {
-	for retry := retryMin; ; {
+	retry := backoff.New(retryMin, retryMax)
+	for {
 		select {
 		case <-ctx.Done():
 			return
@@ -37,14 +39,10 @@ func (w *Watch) Run(ctx context.Context) {
 		w.storeJump()
 		w.logChange(v)
 		if v.State != trustedtime.Waiting {
-			retry = retryMin
+			retry.Reset()
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retry):
-			retry = min(2*retry, retryMax)
-		}
+		retry.Wait(ctx)
 	}
 }
 

@@ -25,7 +25,7 @@ var layers = map[string]int{
 	"recovery": 1, "health": 1, "pipeline": 1,
 	"diagnosis/replicastate": 1, "diagnosis/report": 1,
 	"vfs": 2, "commitlog": 2, "lostfound": 2, "wire": 2, "peer": 2, "latency": 2, "pause": 2, "diagnosis/patience": 2,
-	"serde":     2,
+	"serde": 2, "backoff": 2, "peer/pool": 2,
 	"purgatory": 3, "session": 3, "partition": 3, "fetcher": 3, "quorum": 3, "active": 3, "txn/txncoord": 3,
 	"observer": 3, "corehost": 3, "coordinator": 3, "throttle": 3,
 	"diagnosis/readers": 3, "logdir": 3, "stray": 3, "broker": 3, "journal": 3,

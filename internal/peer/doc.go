@@ -2,7 +2,7 @@
 // and controllers: dialling, ApiVersions, pipelined requests, and one typed
 // call per API, so that no package above needs to know kmsg.
 //
-// It is not a pool and has no retry: who calls knows which node to ask next.
+// It does not retry, because only the caller knows which node to query next. Package pool reuses connections.
 //
 // # Invariants
 //

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"tidemark/internal/backoff"
 )
 
 const (
@@ -27,8 +29,6 @@ const (
 
 	backoffMin, backoffMax = 100 * time.Millisecond, 10 * time.Second // between failed requests to the issuer
 )
-
-func nextBackoff(last time.Duration) time.Duration { return min(max(2*last, backoffMin), backoffMax) }
 
 // errNoKeys means that a well-formed JWKS has no usable key. The previous keys count as withdrawn.
 var errNoKeys = errors.New("the JWKS contains no public signing key")
@@ -97,19 +97,21 @@ func (k *Keys) Run(ctx context.Context) {
 	if k.url == "" {
 		return
 	}
-	var backoff time.Duration
+	retry := backoff.New(backoffMin, backoffMax)
+	var retryIn time.Duration // 0 after a success
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-k.wake:
-		case <-time.After(cmp.Or(backoff, max(k.refresh, backoffMin))):
+		case <-time.After(cmp.Or(retryIn, max(k.refresh, backoffMin))):
 		}
 		if err := k.fetch(ctx); err == nil {
-			backoff = 0
+			retry.Reset()
+			retryIn = 0
 		} else if ctx.Err() == nil {
-			backoff = nextBackoff(backoff)
-			k.log.Warn("failed to refresh the JWKS", "retryIn", backoff, "err", err)
+			retryIn = retry.Next()
+			k.log.Warn("failed to refresh the JWKS", "retryIn", retryIn, "err", err)
 		}
 	}
 }

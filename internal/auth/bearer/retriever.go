@@ -16,6 +16,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"tidemark/internal/auth"
+	"tidemark/internal/backoff"
 )
 
 // Grant configures token retrieval: from a file, or with the OAuth client credentials grant (RFC
@@ -37,16 +38,20 @@ type Retriever struct {
 	mu struct {
 		sync.Mutex
 		token   string
-		expires time.Time // zero if the token has no exp claim
-		renew   time.Time // no request is sent before this time
-		backoff time.Duration
-		err     error         // of the last request
-		pending chan struct{} // closed when the request in flight ends; nil without one
+		expires time.Time       // zero if the token has no exp claim
+		renew   time.Time       // no request is sent before this time
+		backoff backoff.Backoff // between failed refreshes
+		err     error           // of the last request
+		pending chan struct{}   // closed when the request in flight ends; nil without one
 	}
 }
 
 // NewRetriever returns a Retriever for g. It does no I/O.
-func NewRetriever(g Grant) *Retriever { return &Retriever{grant: g} }
+func NewRetriever(g Grant) *Retriever {
+	r := &Retriever{grant: g}
+	r.mu.backoff = backoff.New(backoffMin, backoffMax)
+	return r
+}
 
 // refreshFactor is the fraction of a token's lifetime after which it is refreshed.
 const refreshFactor = 0.8
@@ -94,17 +99,19 @@ func (r *Retriever) awaitRefreshLocked(now time.Time) {
 func (r *Retriever) refresh(now time.Time) {
 	start := time.Now()
 	token, err := r.grant.fetch()
-	for i, pause := 0, backoffMin; i < r.grant.Retries && errors.Is(err, errTemporary); i, pause = i+1, nextBackoff(pause) {
-		<-time.After(pause)
+	retry := backoff.New(backoffMin, backoffMax)
+	for i := 0; i < r.grant.Retries && errors.Is(err, errTemporary); i++ {
+		<-time.After(retry.Next())
 		token, err = r.grant.fetch()
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.storeLocked(token, err); r.mu.err != nil {
-		r.mu.backoff = nextBackoff(r.mu.backoff)
-		r.mu.renew = now.Add(time.Since(start) + r.mu.backoff)
+	r.storeLocked(token, err)
+	if r.mu.err != nil {
+		r.mu.renew = now.Add(time.Since(start) + r.mu.backoff.Next())
 	} else {
-		r.mu.backoff, r.mu.renew = 0, now.Add(time.Duration(refreshFactor*float64(r.mu.expires.Sub(now))))
+		r.mu.backoff.Reset()
+		r.mu.renew = now.Add(time.Duration(refreshFactor * float64(r.mu.expires.Sub(now))))
 	}
 	close(r.mu.pending)
 	r.mu.pending = nil

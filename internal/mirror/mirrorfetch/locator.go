@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/mirror"
 	"tidemark/internal/peer"
 	"tidemark/internal/wire"
@@ -96,7 +97,8 @@ type locator struct {
 
 func (c *locator) run() {
 	last, refreshed := time.Time{}, time.Now()
-	for backoff := minLocateBackoff; c.locate.wait(c.ctx, idleTick); {
+	retry := backoff.New(minLocateBackoff, maxLocateBackoff)
+	for c.locate.wait(c.ctx, idleTick) {
 		of, tasks := c.snapshot()
 		steps, topics := map[*Task]mirror.Step{}, map[string]bool{}
 		var fetching []*Task
@@ -114,9 +116,9 @@ func (c *locator) run() {
 			refreshed, c.next = time.Now(), c.next+1
 		}
 		if time.Since(last) > 2*maxLocateBackoff {
-			backoff = minLocateBackoff
+			retry.Reset()
 		} else { // the last broker may have outdated metadata
-			backoff, c.next = min(2*backoff, maxLocateBackoff), c.next+1
+			c.next++
 		}
 		md, err := c.metadata(of, slices.Sorted(maps.Keys(topics)))
 		if err != nil && !c.failing && c.ctx.Err() == nil {
@@ -136,7 +138,7 @@ func (c *locator) run() {
 			}
 		}
 		last = time.Now()
-		sleep(c.ctx, backoff)
+		retry.Wait(c.ctx)
 	}
 }
 

@@ -7,11 +7,13 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/coreio"
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/peer/pool"
 	"tidemark/internal/share/sharestate"
 )
 
@@ -98,13 +100,14 @@ func request[R any](ctx context.Context, c *Coordinator, entries []R, key func(R
 			}
 			wg.Wait()
 		default:
-			err = c.links.call(ctx, to, func(p Peer) (err error) {
+			err = c.call(ctx, to, func(ctx context.Context, p Peer) (err error) {
 				got, err = remote(p, ctx, pick(entries, indexes))
 				return err
 			})
 		}
 		for n, i := range indexes {
-			if results[i].Err = err; err == nil {
+			results[i].Err = err
+			if err == nil {
 				results[i] = got[n]
 			}
 		}
@@ -114,7 +117,8 @@ func request[R any](ctx context.Context, c *Coordinator, entries []R, key func(R
 			t := c.cfg.Image().Topics.ByID[key(entries[i]).Topic]
 			return t != nil && t.Partition(key(entries[i]).Partition) != nil
 		}
-		return unavailable(err) && (active == nil || !errors.Is(err, errUnanswered))
+		repeatable := active == nil || !errors.Is(err, pool.ErrNoResponse)
+		return unavailable(err) && repeatable
 	})
 	for i, r := range results {
 		if unavailable(r.Err) && !errors.Is(r.Err, coreio.ErrNotAvailable) { // the client must not look for another group coordinator
@@ -140,11 +144,13 @@ func pick[T any](all []T, indexes []int) []T {
 func (c *Coordinator) route(ctx context.Context, n int, locate func(*metadata.Image, int) model.BrokerID,
 	send func(to model.BrokerID, indexes []int), retry func(int) bool,
 ) {
-	defer c.links.use()()
-	for backoff := backoffMin; ; backoff = min(2*backoff, backoffMax) {
+	release := c.peers.Hold() // invariant 3
+	defer release()
+	delays := backoff.New(backoffMin, backoffMax)
+	for attempt := 0; ; attempt++ {
 		img, byBroker := c.cfg.Image(), map[model.BrokerID][]int{}
 		for i := range n {
-			if backoff == backoffMin || retry(i) {
+			if attempt == 0 || retry(i) {
 				to := locate(img, i)
 				byBroker[to] = append(byBroker[to], i)
 			}
@@ -168,9 +174,7 @@ func (c *Coordinator) route(ctx context.Context, n int, locate func(*metadata.Im
 		if !pending {
 			return
 		}
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if !delays.Wait(ctx) {
 			return
 		}
 	}
@@ -201,7 +205,8 @@ func (c *Coordinator) Offsets(ctx context.Context, keys []sharestate.Key) []Prog
 	}
 	ends, errs := c.highWatermarks(ctx, partitions)
 	for n, i := range started {
-		if out[i].Err = errs[n]; errs[n] == nil {
+		out[i].Err = errs[n]
+		if errs[n] == nil {
 			out[i].Lag = sharestate.Lag(out[i].Start, out[i].Complete, ends[n])
 		}
 	}
@@ -222,13 +227,15 @@ func (c *Coordinator) highWatermarks(ctx context.Context, partitions []model.Top
 		var got []model.Offset
 		var failures []error
 		if to != c.cfg.Self && to != model.NoBroker {
-			_ = c.links.call(ctx, to, func(p Peer) (err error) { // without results, the leader counts as unavailable
+			// Without results, the leader counts as unavailable.
+			_ = c.call(ctx, to, func(ctx context.Context, p Peer) (err error) {
 				got, failures, err = p.HighWatermarks(ctx, pick(partitions, indexes))
 				return err
 			})
 		}
 		for n, i := range indexes {
-			switch tried[i]++; {
+			tried[i]++
+			switch {
 			case to == c.cfg.Self:
 				ends[i], errs[i] = c.ownHighWatermark(partitions[i])
 			case got == nil:

@@ -24,6 +24,7 @@ type fakeBrokers struct {
 	// respond returns the result for a share partition. An error of the second kind fails the whole request.
 	respond     func(ctx context.Context, to model.BrokerID) (sharestate.Result, error)
 	sent, conns atomic.Int32
+	refusals    atomic.Int32 // of the next connections
 }
 
 var jobs = model.TopicID{1}
@@ -36,6 +37,9 @@ func start(t *testing.T) (*Coordinator, *fakeBrokers) {
 	c := New(Config{Config: sharestate.DefaultConfig(), Self: 1, InitializeTimeout: 30 * time.Second,
 		Image: func() *metadata.Image { return b.img }, Logger: slog.New(slog.DiscardHandler),
 		Dial: func(_ context.Context, to model.BrokerID) (Peer, error) {
+			if b.refusals.Add(-1) >= 0 {
+				return nil, io.EOF
+			}
 			b.conns.Add(1)
 			return fakePeer{b, to}, nil
 		}})
@@ -83,6 +87,8 @@ func (p fakePeer) HighWatermarks(ctx context.Context, partitions []model.TopicPa
 	}
 	return ends, make([]error, len(ends)), nil
 }
+
+func (fakePeer) Err() error { return nil }
 
 func (p fakePeer) Close() error {
 	p.conns.Add(-1)
@@ -142,6 +148,18 @@ func TestDeposedGroupCoordinatorStopsChangingState(t *testing.T) {
 		}
 		if err := change(func() bool { return false }); !errors.Is(err, errDeposed) {
 			t.Errorf("with a local share coordinator: %v", err)
+		}
+	})
+}
+
+func TestUnsentChangeIsRepeated(t *testing.T) {
+	eachChange(t, func(t *testing.T, b *fakeBrokers, change func(func() bool) error) {
+		b.respond = func(context.Context, model.BrokerID) (sharestate.Result, error) { return sharestate.Result{}, nil }
+		b.refusals.Store(3)
+		began := time.Now()
+		err := change(always)
+		if err != nil || b.sent.Load() != 1 || time.Since(began) != (20+40+80)*time.Millisecond {
+			t.Errorf("%v after %d requests and %v", err, b.sent.Load(), time.Since(began))
 		}
 	})
 }

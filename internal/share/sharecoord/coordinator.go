@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/peer/pool"
 	"tidemark/internal/purgatory"
 	"tidemark/internal/share/sharestate"
 )
@@ -40,7 +41,7 @@ type Config struct {
 type Coordinator struct {
 	cfg     Config
 	host    *corehost.Host[*sharestate.Core]
-	links   links
+	peers   *pool.Pool[Peer]
 	meters  meters
 	faults  sharefaults.Table
 	nextLog atomic.Int64 // ns; limits the warnings about failed state changes
@@ -54,7 +55,8 @@ var _ corehost.OffsetCore = (*sharestate.Core)(nil)
 
 // New returns a Coordinator that hosts nothing yet.
 func New(cfg Config) *Coordinator {
-	c := &Coordinator{cfg: cfg, links: links{dial: cfg.Dial}}
+	c := &Coordinator{cfg: cfg}
+	c.peers = pool.New(cfg.Dial, pool.Options{PerBroker: connectionsPerBroker, DialTimeout: dialTimeout})
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	exists := func(topic model.TopicID, index int32) bool {
 		t := cfg.Image().Topics.ByID[topic]

@@ -131,11 +131,12 @@ func (w *window) produceLetters(todo []share.DeadLetter, last bool) (int64, erro
 		}
 	}
 	batch := b.build(todo, time.Now())
-	err = w.l.peers.call(ctx, leader, func(ctx context.Context, p Peer) error {
+	err = w.l.letterPeers.Call(ctx, leader, func(ctx context.Context, p Peer) error {
 		_, err := p.Produce(ctx, peer.Topic{Name: topic.Name, ID: topic.ID}, index, batch, requestTimeout/2)
 		return err
 	})
-	if w.group.letters.requests.Add(1); err != nil {
+	w.group.letters.requests.Add(1)
+	if err != nil {
 		w.group.letters.failed.Add(1)
 		return int64(batch.Count()), fmt.Errorf("produce to %s-%d: %w", topic.Name, index, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"
+	"tidemark/internal/peer/pool"
 	"tidemark/internal/purgatory"
 	"tidemark/internal/share/shareconfig"
 	"tidemark/internal/share/sharestate"
@@ -50,12 +51,12 @@ type Config struct {
 
 // Leader serves the share partitions that one broker leads. It is safe for concurrent use.
 type Leader struct {
-	cfg    Config
-	ctx    context.Context
-	cancel context.CancelFunc
-	state  stateClient
-	peers  peers
-	stats  stats
+	cfg         Config
+	ctx         context.Context
+	cancel      context.CancelFunc
+	state       stateClient
+	letterPeers *pool.Pool[Peer] // limited by letterSlots
+	stats       stats
 
 	remoteSlots, letterSlots chan struct{}
 
@@ -84,7 +85,8 @@ type group struct {
 func New(cfg Config) *Leader {
 	l := &Leader{cfg: cfg, remoteSlots: make(chan struct{}, remoteReadsMax), letterSlots: make(chan struct{}, letterSendersMax)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.state.l, l.peers.dial = l, cfg.Dial
+	l.state.init(l)
+	l.letterPeers = pool.New(cfg.Dial, pool.Options{Timeout: requestTimeout, KeepIdle: true})
 	l.mu.groups, l.mu.conns = map[string]*group{}, map[Conn]map[*session]struct{}{}
 	return l
 }
@@ -95,7 +97,8 @@ func (l *Leader) Close() {
 	for _, w := range l.windows() {
 		w.drop(partition.ErrNotLeader)
 	}
-	l.peers.closeIdle(true)
+	l.state.peers.Close()
+	l.letterPeers.Close()
 }
 
 // MetadataChanged applies new group configs and drops the windows of lost partitions. Call it after the broker has applied img.
@@ -181,7 +184,8 @@ func (l *Leader) prune(g *group) {
 	idle := len(l.mu.groups) == 0
 	l.mu.Unlock()
 	if idle {
-		l.peers.closeIdle(false)
+		l.state.peers.CloseIdle()
+		l.letterPeers.CloseIdle()
 	}
 }
 

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/peer/pool"
 	"tidemark/internal/share/sharestate"
 )
 
@@ -36,15 +37,15 @@ const (
 // stateClient sends state requests to the share coordinators, and retries them across failovers. A window
 // has at most one read and one write here, which bounds the queues.
 type stateClient struct {
-	l *Leader
-
-	mu     sync.Mutex
-	queues map[model.BrokerID]*stateQueue
+	l     *Leader
+	peers *pool.Pool[Peer]
+	queue pool.Batcher[*stateCall]
 }
 
-type stateQueue struct {
-	calls   []*stateCall
-	senders int
+func (c *stateClient) init(l *Leader) {
+	c.l = l
+	c.peers = pool.New(l.cfg.Dial, pool.Options{Timeout: requestTimeout, KeepIdle: true})
+	c.queue = pool.Batcher[*stateCall]{Workers: sendersMax, Split: splitCalls, Send: c.send}
 }
 
 // stateCall is a read or a write of one share partition.
@@ -53,15 +54,21 @@ type stateCall struct {
 	write    *sharestate.Write // nil for a read
 	done     func(sharestate.Result)
 	deadline time.Time
-	pause    time.Duration
+	retry    backoff.Backoff
 }
 
 func (c *stateClient) read(w *window, done func(sharestate.Result)) {
-	c.route(&stateCall{w: w, done: done, deadline: time.Now().Add(stateTimeout)})
+	c.start(&stateCall{w: w, done: done})
 }
 
 func (c *stateClient) write(w *window, write sharestate.Write) {
-	c.route(&stateCall{w: w, write: &write, done: w.written, deadline: time.Now().Add(stateTimeout)})
+	c.start(&stateCall{w: w, write: &write, done: w.written})
+}
+
+func (c *stateClient) start(call *stateCall) {
+	call.deadline = time.Now().Add(stateTimeout)
+	call.retry = backoff.New(retryPauseMin, retryPauseMax)
+	c.route(call)
 }
 
 func (c *stateClient) route(call *stateCall) {
@@ -74,7 +81,7 @@ func (c *stateClient) route(call *stateCall) {
 		}
 		c.finish(call, sharestate.Result{Err: coreio.ErrNotAvailable})
 	case to != cfg.Self:
-		c.enqueue(to, call)
+		_ = c.queue.Add(to, call) // cannot fail without QueuedMax
 	case call.write != nil:
 		cfg.Coordinator.Write(*call.write, func(r sharestate.Result) { c.finish(call, r) })
 	default:
@@ -88,8 +95,7 @@ func (c *stateClient) finish(call *stateCall, r sharestate.Result) {
 	// The coordinator's metadata may not have a new partition yet.
 	temporary := unavailable(r.Err) || errors.Is(r.Err, sharestate.ErrUnknownPartition)
 	if temporary && !call.w.dropped.Load() && time.Now().Before(call.deadline) {
-		call.pause = min(max(2*call.pause, retryPauseMin), retryPauseMax)
-		time.AfterFunc(call.pause, func() { c.route(call) })
+		time.AfterFunc(call.retry.Next(), func() { c.route(call) })
 		return
 	}
 	if r.Err != nil && !invalidatesWindow(r.Err) && !call.w.dropped.Load() {
@@ -101,74 +107,41 @@ func (c *stateClient) finish(call *stateCall, r sharestate.Result) {
 	call.done(r)
 }
 
-func (c *stateClient) enqueue(to model.BrokerID, call *stateCall) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.queues == nil {
-		c.queues = map[model.BrokerID]*stateQueue{}
+// send sends the calls in one request.
+func (c *stateClient) send(to model.BrokerID, calls []*stateCall) {
+	var results []sharestate.Result
+	err := c.peers.Call(c.l.ctx, to, func(ctx context.Context, p Peer) (err error) {
+		results, err = request(ctx, p, calls)
+		return err
+	})
+	if err != nil {
+		// The queued calls would wait for the same broker, although their coordinator may have moved.
+		calls = append(calls, c.queue.Drain(to)...)
+		err = fmt.Errorf("broker %d: %w: %s", to, coreio.ErrNotAvailable, err.Error())
+		results = slices.Repeat([]sharestate.Result{{Err: err}}, len(calls))
 	}
-	q := c.queues[to]
-	if q == nil {
-		q = &stateQueue{}
-		c.queues[to] = q
-	}
-	if q.calls = append(q.calls, call); q.senders < sendersMax {
-		q.senders++
-		go c.send(to, q)
-	}
-}
-
-// send runs until the queue is empty.
-func (c *stateClient) send(to model.BrokerID, q *stateQueue) {
-	for {
-		calls := c.take(q)
-		if len(calls) == 0 {
-			return
-		}
-		var results []sharestate.Result
-		err := c.l.peers.call(c.l.ctx, to, func(ctx context.Context, p Peer) (err error) {
-			results, err = request(ctx, p, calls)
-			return err
-		})
-		if err != nil {
-			// The others would wait for the same broker, although their coordinator may have moved.
-			err, calls = fmt.Errorf("broker %d: %w: %s", to, coreio.ErrNotAvailable, err.Error()), append(calls, c.takeAll(q)...)
-			results = slices.Repeat([]sharestate.Result{{Err: err}}, len(calls))
-		}
-		for i, call := range calls {
-			c.finish(call, results[i])
-		}
+	for i, call := range calls {
+		c.finish(call, results[i])
 	}
 }
 
-// take removes the calls that fit one request: of one kind, for distinct partitions of one group.
-func (c *stateClient) take(q *stateQueue) (calls []*stateCall) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(q.calls) == 0 {
-		q.calls, q.senders = nil, q.senders-1
-		return nil
-	}
-	first, n := q.calls[0], min(len(q.calls), combinedMax)
-	var others []*stateCall
-	for _, call := range q.calls[:n] {
-		if call.w.group == first.w.group && (call.write == nil) == (first.write == nil) &&
-			!slices.ContainsFunc(calls, func(x *stateCall) bool { return x.w.id == call.w.id }) {
-			calls = append(calls, call)
+// splitCalls selects the calls that fit one request: of one kind, for distinct partitions of one group.
+func splitCalls(queued []*stateCall) (batch, rest []*stateCall) {
+	first := queued[0]
+	var skipped []*stateCall
+	for _, call := range queued[:min(len(queued), combinedMax)] {
+		sameKind := (call.write == nil) == (first.write == nil)
+		samePartition := func(other *stateCall) bool { return other.w.id == call.w.id }
+		if sameKind && call.w.group == first.w.group && !slices.ContainsFunc(batch, samePartition) {
+			batch = append(batch, call)
 		} else {
-			others = append(others, call)
+			skipped = append(skipped, call)
 		}
 	}
-	q.calls = q.calls[len(calls):]
-	copy(q.calls, others)
-	return calls
-}
-
-func (c *stateClient) takeAll(q *stateQueue) (calls []*stateCall) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	calls, q.calls = q.calls, nil
-	return calls
+	// The skipped calls stay ahead of those that were not considered.
+	rest = queued[len(batch):]
+	copy(rest, skipped)
+	return batch, rest
 }
 
 func request(ctx context.Context, p Peer, calls []*stateCall) ([]sharestate.Result, error) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/model"
 	"tidemark/internal/objstore"
 	"tidemark/internal/tier"
@@ -147,15 +148,15 @@ func classify(err error) (invalid, failure error) {
 
 // retry repeats try after throttling and network errors, for about six seconds.
 func retry(ctx context.Context, try func() error) error {
-	for wait := 100 * time.Millisecond; ; wait *= 2 {
+	const attempts = 7
+	delays := backoff.New(100*time.Millisecond, 4*time.Second)
+	for attempt := 1; ; attempt++ {
 		err := try()
-		if !objstore.ClassOf(err).Transient() || wait > 4*time.Second {
+		if !objstore.ClassOf(err).Transient() || attempt == attempts {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !delays.Wait(ctx) {
 			return err
-		case <-time.After(wait):
 		}
 	}
 }

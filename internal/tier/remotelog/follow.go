@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
 	"tidemark/internal/record"
@@ -90,7 +91,8 @@ func (f *follower) run(ctx context.Context) {
 			f.m.restoreSnapshot(a.shard)
 		}
 	}
-	for backoff := retryMin; ; backoff = min(2*backoff, retryMax) {
+	retry := backoff.New(retryMin, retryMax)
+	for {
 		err := f.session(ctx)
 		if ctx.Err() != nil {
 			return
@@ -98,7 +100,7 @@ func (f *follower) run(ctx context.Context) {
 		for _, a := range f.shards {
 			f.fail(a.shard, err)
 		}
-		_ = sleep(ctx, backoff)
+		retry.Wait(ctx)
 	}
 }
 
@@ -121,7 +123,8 @@ func (f *follower) session(ctx context.Context) error {
 		cursors[a.shard.index] = &cursor{assigned: a, target: model.NoOffset}
 	}
 	var retryAt time.Time
-	for backoff := retryMin; ctx.Err() == nil; {
+	delays := backoff.New(retryMin, retryMax)
+	for ctx.Err() == nil {
 		var from []peer.Position
 		retry := !time.Now().Before(retryAt)
 		for _, c := range cursors { // in random order, so that the response's size limit starves no shard
@@ -135,7 +138,7 @@ func (f *follower) session(ctx context.Context) error {
 			}
 		}
 		if retry {
-			retryAt, backoff = time.Now().Add(backoff), min(2*backoff, retryMax)
+			retryAt = time.Now().Add(delays.Next())
 		}
 		wait := pollWait
 		if len(from) < len(cursors) {

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/objstore"
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"
+	"tidemark/internal/peer/pool"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/layout"
 	"tidemark/internal/vfs"
@@ -73,7 +74,7 @@ type Manager struct {
 
 	stalled atomic.Pointer[rejection] // the store did not respond to Producers
 
-	writers           connections
+	writers           *pool.Pool[Peer]
 	owner             ownership
 	chunks, indexes   *cache
 	copiers, expirers slots
@@ -103,6 +104,7 @@ var _ partition.RemoteLog = (*Manager)(nil)
 func New(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, followers: map[model.BrokerID]*follower{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.writers = pool.New(cfg.Dial, pool.Options{PerBroker: writersPerBroker, KeepIdle: true})
 	m.chunks, m.indexes = newCache(m.ctx), newCache(m.ctx)
 	m.chunks.limit.Store(cfg.ChunkCacheBytes)
 	m.owner.turn = make(chan struct{}, 1)
@@ -166,7 +168,7 @@ func (m *Manager) Close() {
 	case <-done:
 	case <-time.After(closeWait):
 	}
-	m.writers.close()
+	m.writers.Close()
 	objstore.Close(m.cfg.Bucket.Store)
 }
 

@@ -2,6 +2,8 @@ package remotelog
 
 import (
 	"time"
+
+	"tidemark/internal/backoff"
 )
 
 // task is work that runs after each kick, never concurrently with itself, and is retried with a backoff until it succeeds.
@@ -62,7 +64,7 @@ func (m *Manager) succeeded(t *task) {
 }
 
 func (m *Manager) runTask(t *task) {
-	var backoff time.Duration
+	retry := backoff.New(m.cfg.Backoff, m.cfg.BackoffMax)
 	for {
 		m.mu.Lock()
 		if !t.dirty || m.mu.closed {
@@ -81,15 +83,14 @@ func (m *Manager) runTask(t *task) {
 		}
 		m.mu.Lock()
 		if t.failure == nil {
-			backoff = 0
+			retry.Reset()
 		}
 		t.dirty, t.failure = true, t.failure.next(err)
 		f := *t.failure
 		m.mu.Unlock()
 		m.warn(t.action, t.subject, f)
-		backoff = min(max(2*backoff, m.cfg.Backoff), m.cfg.BackoffMax)
 		select {
-		case <-time.After(backoff):
+		case <-time.After(retry.Next()):
 		case <-hurry:
 		case <-m.ctx.Done():
 		}

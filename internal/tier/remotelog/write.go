@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/model"
 	"tidemark/internal/record"
 	"tidemark/internal/tier"
@@ -18,48 +18,8 @@ import (
 // writeTimeout bounds one write to the metadata topic, with its retries and the wait to read it back.
 const writeTimeout = 20 * time.Second
 
-// connections holds one shared connection to each leader that has been written to.
-type connections struct {
-	mu     sync.Mutex
-	open   map[model.BrokerID]Peer
-	closed bool
-}
-
-func (c *connections) get(ctx context.Context, id model.BrokerID, dial func(context.Context, model.BrokerID) (Peer, error)) (Peer, error) {
-	c.mu.Lock()
-	conn := c.open[id]
-	c.mu.Unlock()
-	if conn != nil && conn.Err() == nil {
-		return conn, nil
-	}
-	conn, err := dial(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch other := c.open[id]; {
-	case c.closed:
-		_ = conn.Close()
-	case other != nil && other.Err() == nil:
-		_ = conn.Close()
-		return other, nil
-	case c.open == nil:
-		c.open = map[model.BrokerID]Peer{id: conn}
-	default:
-		c.open[id] = conn
-	}
-	return conn, nil
-}
-
-func (c *connections) close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.closed = true
-	for _, conn := range c.open {
-		_ = conn.Close()
-	}
-}
+// writersPerBroker limits the concurrent writes to one leader of the metadata topic.
+const writersPerBroker = 4
 
 // write appends records in one batch and waits until s has applied them. They may have been dropped as invalid transitions.
 // After an error they may still be committed, and a retry may duplicate them; replay tolerates both.
@@ -74,16 +34,18 @@ func (m *Manager) write(ctx context.Context, s *shard, records ...tier.Record) e
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	var err error
-	for backoff := retryMin; ctx.Err() == nil; backoff = min(2*backoff, retryMax) {
+	retry := backoff.New(retryMin, retryMax)
+	for ctx.Err() == nil {
 		off, failed := m.produce(ctx, s, b.Build())
 		if failed == nil {
-			if err = s.await(ctx, off); err == nil {
+			err = s.await(ctx, off)
+			if err == nil {
 				return nil
 			}
 		} else if err == nil || ctx.Err() == nil {
 			err = failed
 		}
-		_ = sleep(ctx, backoff)
+		retry.Wait(ctx)
 	}
 	return classified{ClassMetadata, fmt.Errorf("write to %s: %w", s.name(), advise(cmp.Or(err, ctx.Err())))}
 }
@@ -102,11 +64,12 @@ func (m *Manager) produce(ctx context.Context, s *shard, batch record.Batch) (mo
 	if !ok || p.Leader == model.NoBroker {
 		return model.NoOffset, errNoLeader
 	}
-	conn, err := m.writers.get(ctx, p.Leader, m.cfg.Dial)
-	if err != nil {
-		return model.NoOffset, err
-	}
-	return conn.Produce(ctx, s.topic, s.index, batch, writeTimeout/2)
+	offset := model.NoOffset
+	err := m.writers.Call(ctx, p.Leader, func(ctx context.Context, conn Peer) (err error) {
+		offset, err = conn.Produce(ctx, s.topic, s.index, batch, writeTimeout/2)
+		return err
+	})
+	return offset, err
 }
 
 // updates returns the records that move segments to a state.

@@ -5,12 +5,14 @@ import (
 	"log/slog"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/corehost"
 	"tidemark/internal/coreio"
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/peer/pool"
 	"tidemark/internal/purgatory"
 	"tidemark/internal/txn"
 )
@@ -46,8 +48,9 @@ type Coordinator struct {
 	host    *corehost.Host[*txn.Core]
 	cluster *cluster
 	waits   *purgatory.Purgatory // markers that wait for replication
-	markers *sender[txn.Markers]
-	adds    *sender[txn.Add]
+	markers *batchedAPI[txn.Markers]
+	adds    *batchedAPI[txn.Add]
+	queries *pool.Pool[Peer] // each survey and orphan search has one call per broker at a time
 	stats   counters
 	origins origins
 	surveys surveys
@@ -68,8 +71,9 @@ const waitsMax = 1 << 20
 func New(cfg Config) *Coordinator {
 	c := &Coordinator{cfg: cfg, cluster: &cluster{image: cfg.Image, next: cfg.NextProducerID}, waits: purgatory.New(waitsMax)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.markers = newSender(cfg.Dial, Peer.WriteTxnMarkers, func(m txn.Markers) (any, int) { return m.ProducerID, len(m.Partitions) })
-	c.adds = newSender(cfg.Dial, Peer.AddPartitionsToTxn, func(a txn.Add) (any, int) { return a.ID, len(a.Partitions) + len(a.ID) })
+	c.markers = newBatchedAPI(c, Peer.WriteTxnMarkers, func(m txn.Markers) (any, int) { return m.ProducerID, len(m.Partitions) })
+	c.adds = newBatchedAPI(c, Peer.AddPartitionsToTxn, func(a txn.Add) (any, int) { return a.ID, len(a.Partitions) + len(a.ID) })
+	c.queries = pool.New(cfg.Dial, pool.Options{Timeout: requestTimeout})
 	c.host = corehost.New(corehost.Options[*txn.Core]{
 		Topic: metadata.TransactionStateTopic, Name: "transactions", New: c.newCore, Send: c.perform, Logger: cfg.Logger,
 		Contents: func(core *txn.Core) (int, []any) {
@@ -95,7 +99,8 @@ func (c *Coordinator) newCore(_ int32, epoch model.LeaderEpoch) *txn.Core {
 func (c *Coordinator) perform(l *leadership, effect any) {
 	switch x := effect.(type) {
 	case txn.Markers:
-		go delivery{c: c, from: l}.start(x) // local markers are disk writes
+		d := delivery{c: c, from: l, delays: backoff.New(markerBackoffMin, markerBackoffMax)}
+		go d.start(x) // local markers are disk writes
 	case txn.Survey:
 		c.requestSurvey(l)
 	case txn.Recovered:
@@ -129,8 +134,9 @@ func (c *Coordinator) Resigned(tp model.TopicPartition, epoch model.LeaderEpoch)
 func (c *Coordinator) Close() {
 	c.host.Close()
 	c.cancel()
-	c.markers.close()
-	c.adds.close()
+	c.markers.peers.Close()
+	c.adds.peers.Close()
+	c.queries.Close()
 	c.waits.Close()
 }
 

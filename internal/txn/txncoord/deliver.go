@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
 	"tidemark/internal/txn"
@@ -15,11 +16,12 @@ type delivery struct {
 	c        *Coordinator
 	from     *leadership
 	attempts int
+	delays   backoff.Backoff
 }
 
 const (
 	markerBackoffMin = 5 * time.Millisecond
-	markerDoublings  = 6  // up to 320 ms
+	markerBackoffMax = 320 * time.Millisecond
 	markerWarnAfter  = 20 // attempts, about five seconds
 )
 
@@ -99,10 +101,10 @@ func (d delivery) retry(m txn.Markers, reason error) {
 		d.c.cfg.Logger.Warn("failed to write a transaction marker; retrying", "transactional.id", abbreviate(m.ID),
 			"partition", m.Partitions[0].String(), "attempts", d.attempts, "err", reason)
 	}
-	backoff := markerBackoffMin << min(d.attempts, markerDoublings)
+	delay := d.delays.Next() // d is a copy, so the partitions of each leader back off separately
 	d.attempts++
 	d.c.stats.retrying.Add(1)
-	time.AfterFunc(backoff, func() {
+	time.AfterFunc(delay, func() {
 		d.start(m)
 		d.c.stats.retrying.Add(-1)
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/backoff"
 	"tidemark/internal/coreio"
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
@@ -44,7 +45,8 @@ type orphanSearch struct {
 func (s *orphanSearch) add(open []txn.Observation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.queue = append(s.queue, open...); len(s.queue) > 0 && !s.running {
+	s.queue = append(s.queue, open...)
+	if len(s.queue) > 0 && !s.running {
 		s.running = true
 		go s.run()
 	}
@@ -52,7 +54,8 @@ func (s *orphanSearch) add(open []txn.Observation) {
 
 func (s *orphanSearch) run() {
 	var open []txn.Observation
-	for backoff := surveyBackoffMin; s.active(); backoff = min(2*backoff, orphanBackoffMax) {
+	retry := backoff.New(surveyBackoffMin, orphanBackoffMax)
+	for s.active() {
 		s.mu.Lock()
 		open, s.queue = append(open, s.queue...), nil
 		s.running = len(open) > 0
@@ -61,15 +64,14 @@ func (s *orphanSearch) run() {
 			return
 		}
 		open = s.c.abortOrphans(open)
-		select {
-		case <-time.After(backoff):
-		case <-s.c.ctx.Done():
-		}
+		retry.Wait(s.c.ctx)
 	}
 }
 
 // abortOrphans returns the transactions that need another attempt.
 func (c *Coordinator) abortOrphans(open []txn.Observation) (retry []txn.Observation) {
+	release := c.queries.Hold()
+	defer release()
 	unknown, err := c.unknownProducers(open)
 	open = slices.DeleteFunc(open, func(o txn.Observation) bool { return !unknown[o.Producer.ID] })
 	switch {
@@ -108,10 +110,9 @@ func (c *Coordinator) abortOrphan(o txn.Observation) (aborted bool, err error) {
 	if p.Leader == model.NoBroker {
 		return false, errNoLeader
 	}
-	link := link{c: c, to: p.Leader}
-	defer link.close()
-	seen, errs, err := link.describeProducers(m.Partitions)
-	if err = errors.Join(append(errs, err)...); err != nil || !slices.Contains(seen, o) {
+	seen, errs, err := c.describeProducers(p.Leader, m.Partitions)
+	err = errors.Join(append(errs, err)...)
+	if err != nil || !slices.Contains(seen, o) {
 		return false, err
 	}
 	result := make(chan error, 1)
@@ -121,8 +122,9 @@ func (c *Coordinator) abortOrphan(o txn.Observation) (aborted bool, err error) {
 		c.markers.send(p.Leader, m, func(errs []error) { result <- errs[0] })
 	}
 	// A marker that was appended ends the transaction even if its replication times out.
-	if err = <-result; err != nil {
-		seen, errs, checkErr := link.describeProducers(m.Partitions)
+	err = <-result
+	if err != nil {
+		seen, errs, checkErr := c.describeProducers(p.Leader, m.Partitions)
 		if errors.Join(append(errs, checkErr)...) != nil || slices.Contains(seen, o) {
 			return false, err
 		}
@@ -154,9 +156,7 @@ func (c *Coordinator) unknownProducers(open []txn.Observation) (unknown map[mode
 		if len(unknown) == 0 {
 			break
 		}
-		link := link{c: c, to: leader}
-		known, failed := link.knownProducers(slices.Sorted(maps.Keys(unknown)), ids, aclProbes(img))
-		link.close()
+		known, failed := c.knownProducers(leader, slices.Sorted(maps.Keys(unknown)), ids, aclProbes(img))
 		for _, id := range known {
 			delete(unknown, id)
 		}
@@ -185,53 +185,65 @@ func aclProbes(img *metadata.Image) []string {
 
 // knownProducers lists the broker's producers. It fails unless the broker coordinates the probes
 // both before and afterwards, and permits the ids in visible.
-func (l *link) knownProducers(producers []model.ProducerID, probes, visible []string) (known []model.ProducerID, err error) {
-	if l.to == model.NoBroker {
+func (c *Coordinator) knownProducers(
+	broker model.BrokerID, producers []model.ProducerID, probes, visible []string,
+) (known []model.ProducerID, err error) {
+	switch broker {
+	case model.NoBroker:
 		return nil, errCoordinatorMissing
+	case c.cfg.Self:
+		return c.ownProducers(producers, probes)
 	}
-	if err := l.coordinatesAll(probes); err != nil {
+	// All requests use one connection, so the same incarnation of the broker responds to them.
+	err = c.queries.Call(c.ctx, broker, func(ctx context.Context, p Peer) (err error) {
+		if err := checkCoordinates(ctx, p, probes); err != nil {
+			return err
+		}
+		known, err = p.ListTransactions(ctx, producers)
+		if err != nil {
+			return err
+		}
+		for ids := range slices.Chunk(visible, surveyBatch) {
+			if _, err := p.Coordinates(ctx, ids); err != nil {
+				return err
+			}
+		}
+		return checkCoordinates(ctx, p, probes)
+	})
+	return known, err
+}
+
+func checkCoordinates(ctx context.Context, p Peer, ids []string) error {
+	served, err := p.Coordinates(ctx, ids)
+	if err == nil && len(served) < len(ids) {
+		return errCoordinatorMissing
+	}
+	return err
+}
+
+// ownProducers is knownProducers for this broker.
+func (c *Coordinator) ownProducers(producers []model.ProducerID, probes []string) (known []model.ProducerID, err error) {
+	if err := c.checkLoaded(probes); err != nil {
 		return nil, err
 	}
-	if l.to == l.c.cfg.Self {
-		var found []txn.Description
-		found, err = l.c.List(func(d txn.Description) bool {
-			_, ok := slices.BinarySearch(producers, d.Producer.ID)
-			return ok
-		})
-		for _, d := range found {
-			known = append(known, d.Producer.ID)
-		}
-	} else {
-		err = l.call(func(ctx context.Context, p Peer) (err error) {
-			known, err = p.ListTransactions(ctx, producers)
-			for ids := range slices.Chunk(visible, surveyBatch) {
-				if err == nil {
-					_, err = p.Coordinates(ctx, ids)
-				}
-			}
-			return err
-		})
+	found, err := c.List(func(d txn.Description) bool {
+		_, ok := slices.BinarySearch(producers, d.Producer.ID)
+		return ok
+	})
+	for _, d := range found {
+		known = append(known, d.Producer.ID)
 	}
 	if err != nil {
 		return known, err
 	}
-	return known, l.coordinatesAll(probes)
+	return known, c.checkLoaded(probes)
 }
 
-func (l *link) coordinatesAll(ids []string) error {
-	if l.to == l.c.cfg.Self {
-		for _, id := range ids {
-			if l.c.read(id, func(*txn.Core) {}) != nil {
-				return coreio.ErrLoading
-			}
+func (c *Coordinator) checkLoaded(ids []string) error {
+	for _, id := range ids {
+		if c.read(id, func(*txn.Core) {}) != nil {
+			return coreio.ErrLoading
 		}
-		return nil
 	}
-	return l.call(func(ctx context.Context, p Peer) error {
-		served, err := p.Coordinates(ctx, ids)
-		if err == nil && len(served) < len(ids) {
-			return errCoordinatorMissing
-		}
-		return err
-	})
+	return nil
 }

@@ -7,10 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/coreio"
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
+	"tidemark/internal/peer/pool"
 	"tidemark/internal/txn"
 )
 
@@ -107,18 +109,20 @@ func (s *survey) run() {
 	s.each(reading(func(core *txn.Core) { core.BeginSurvey(s) }))
 	orphans := orphanSearch{c: s.c, active: s.active}
 	progress, began := make(chan struct{}, 1), time.Now()
-	for backoff := surveyBackoffMin; s.active(); backoff = min(2*backoff, surveyBackoffMax) {
+	retry := backoff.New(surveyBackoffMin, surveyBackoffHeld)
+	for s.active() {
 		open, done := s.dispatch(progress)
-		if orphans.add(open); done {
+		orphans.add(open)
+		if done {
 			s.each((*txn.Core).EndSurvey)
 			return
 		}
-		if time.Since(began) < txn.SurveyHold {
-			backoff = min(backoff, surveyBackoffHeld)
+		if time.Since(began) >= txn.SurveyHold {
+			retry.Max = surveyBackoffMax
 		}
 		select {
 		case <-progress:
-		case <-time.After(backoff):
+		case <-time.After(retry.Next()):
 		case <-s.c.ctx.Done():
 		}
 	}
@@ -159,15 +163,17 @@ func (s *survey) dispatch(progress chan<- struct{}) (open []txn.Observation, don
 // query observes partitions that leader leads in img, and reports whether it covered them all.
 func (s *survey) query(img *metadata.Image, leader model.BrokerID, partitions []model.TopicPartition) (complete bool) {
 	complete = true
-	link := link{c: s.c, to: leader}
-	defer link.close()
+	release := s.c.queries.Hold()
+	defer release()
 	for _, batch := range s.batches(partitions) {
-		if !s.active() || link.connect() != nil {
+		if !s.active() {
 			return false
 		}
-		seen, errs, err := link.describeProducers(batch)
+		seen, errs, err := s.c.describeProducers(leader, batch)
+		if errors.Is(err, pool.ErrNotSent) {
+			return false // surveyPatience applies only to a reachable leader
+		}
 		if err != nil {
-			link.close()
 			errs = slices.Repeat([]error{err}, len(batch))
 		}
 		covered, now := map[model.TopicPartition]bool{}, s.c.cfg.Image()
