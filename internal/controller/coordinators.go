@@ -26,16 +26,3 @@ func checkCoordinatorUpgrade(img *metadata.Image, self model.BrokerID, u Feature
 	}
 	return Result{}
 }
-
-// checkCoordinatorSupport rejects an older broker once the features are in effect. They are not
-// while an older broker is still registered: an older release may have finalized the levels, and
-// its rolling upgrade must stay reversible.
-func checkCoordinatorSupport(img *metadata.Image, r *RegisterBroker) Result {
-	if _, upgrading := img.BrokerLackingCoordinators(); upgrading || !img.CoordinatorsFinalized() ||
-		!metadata.LacksCoordinators(r.Features) {
-		return Result{}
-	}
-	return fail(UnsupportedVersion, "Broker %d runs an older Tidemark release without transactions and KIP-848 consumer groups, "+
-		"which this cluster has enabled. Upgrade the broker, or first run: "+
-		"tidemark features downgrade --feature transaction.version=0 --feature group.version=0", r.Broker)
-}

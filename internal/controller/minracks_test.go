@@ -346,7 +346,7 @@ func TestMinRacksNeedsCapableNodes(t *testing.T) {
 	s.want(s.configure("", "min.insync.racks=2"), "broker 4 runs")
 	s.want(s.join(4, "b", true), "")
 	s.want(s.topic("t", "2", 1, 3), "")
-	s.want(s.join(4, "b", false), "does not enforce min.insync.racks")
+	s.want(s.join(4, "b", false), "does not support min.insync.racks")
 	s.want(s.join(5, "", true), "has no rack")
 	s.want(s.join(3, "a", true), `cannot move from rack "b" to rack "a": the replicas of 1 partition(s)`)
 	s.want(s.join(3, "c", true), "")

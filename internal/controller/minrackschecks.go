@@ -144,18 +144,16 @@ func checkNewPartitionRacks(img *metadata.Image, rule metadata.RackRule, parts [
 	return Result{}
 }
 
-// checkRackRegistration rejects a broker that would break min.insync.racks. One that is already registered
+// checkRackRegistration rejects a broker whose rack would break min.insync.racks. One that is already registered
 // with the same defect may restart: the rule was then stored by a controller that did not validate it.
 func checkRackRegistration(img *metadata.Image, r *RegisterBroker) Result {
-	old, capable := img.Brokers[r.Broker], r.Features[metadata.MinRacksCapability].Max >= 1
-	if old != nil && old.Rack == r.Rack && (capable || old.Features[metadata.MinRacksCapability].Max < 1) || !img.RequiresRacks() {
+	old := img.Brokers[r.Broker]
+	sameRack := old != nil && old.Rack == r.Rack
+	if sameRack || !img.RequiresRacks() {
 		return Result{}
 	}
 	const otherwise = "or first set " + metadata.MinRacksConfig + " to 1 for the cluster and all topics."
 	switch {
-	case !capable:
-		return fail(UnsupportedVersion, "Broker %d runs Apache Kafka or an older Tidemark release, which does not enforce %s. "+
-			"Upgrade the broker, "+otherwise, r.Broker, metadata.MinRacksConfig)
 	case r.Rack == "":
 		return fail(InvalidRegistration, "Broker %d has no rack, but the cluster uses %s. Set broker.rack, "+otherwise,
 			r.Broker, metadata.MinRacksConfig)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -203,13 +204,7 @@ func checkFeatures(img *metadata.Image, r *RegisterBroker) Result {
 		return fail(InvalidRegistration, "The registration of broker %d lists no supported range of %s",
 			r.Broker, metadata.MetadataVersionFeature)
 	}
-	if res := checkCoordinatorSupport(img, r); res.Failed() {
-		return res
-	}
-	if res := checkMirrorRegistration(img, "Broker", r.Broker, r.Features); res.Failed() {
-		return res
-	}
-	if res := checkTieredRegistration(img, r); res.Failed() {
+	if res := checkCapabilities(img, feature.Node{Role: feature.Broker, ID: r.Broker, Features: r.Features}); res.Failed() {
 		return res
 	}
 	if res := checkRackRegistration(img, r); res.Failed() {

@@ -109,21 +109,6 @@ func (c *Core) checkTieringSupport(img *metadata.Image) Result {
 	return Result{}
 }
 
-// checkTieredRegistration rejects a broker that could not serve the tiered topics. While such a broker is
-// still registered, Apache Kafka has enabled tiering, and that cluster's brokers must be able to restart.
-func checkTieredRegistration(img *metadata.Image, r *RegisterBroker) Result {
-	if _, mixed := img.BrokerLackingTieredStorage(); mixed || !metadata.LacksTieredStorage(r.Features) {
-		return Result{}
-	}
-	topics := img.TieredTopics()
-	if len(topics) == 0 {
-		return Result{}
-	}
-	return fail(UnsupportedVersion, "Broker %d runs an older Tidemark release or lacks %s=true, but %d topic(s) use tiered storage, "+
-		"such as %s. Upgrade or reconfigure the broker, or first disable tiered storage on those topics.",
-		r.Broker, remoteSystemSetting, len(topics), topics[0])
-}
-
 // locatesRemoteSegments reports whether tiered topics depend on this topic.
 func locatesRemoteSegments(img *metadata.Image, topic string) bool {
 	return topic == metadata.RemoteLogMetadataTopic && img.Topics.ByName[topic] != nil && len(img.TieredTopics()) > 0

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -47,7 +48,7 @@ func TestTieringGate(t *testing.T) {
 	} {
 		img, on := tierImage(c.controller, c.brokers), tierConfigs("tiered")
 		admits := func(kind rune) bool {
-			return !checkTieredRegistration(img, &RegisterBroker{Features: tierKinds[kind]}).Failed()
+			return !checkCapabilities(img, feature.Node{Role: feature.Broker, Features: tierKinds[kind]}).Failed()
 		}
 		if res := (&Core{}).checkTiering(img, nil, on); res.Failed() == c.enable || !admits('o') {
 			t.Errorf("%+v: enabling: %v", c, res)

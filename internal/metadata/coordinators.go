@@ -137,19 +137,20 @@ func (i *Image) allBrokersCoordinate(what string) error {
 
 func (i *Image) hasApacheNode() bool {
 	for _, b := range i.Brokers {
-		if isApache(b.Features) {
+		if IsApache(b.Features) {
 			return true
 		}
 	}
 	for _, c := range i.Controllers {
-		if isApache(c.Features) {
+		if IsApache(c.Features) {
 			return true
 		}
 	}
 	return false
 }
 
-func isApache(features map[string]VersionRange) bool {
+// IsApache reports whether a node that registers these features runs Apache Kafka.
+func IsApache(features map[string]VersionRange) bool {
 	_, capable := features[CoordinatorsCapability]
 	return !capable && !LacksCoordinators(features)
 }

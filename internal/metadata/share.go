@@ -26,5 +26,5 @@ func (i *Image) ShareGroupsEnabled() error {
 // lacksShareGroups reports whether a node that registers these features is a Tidemark release without share groups.
 func lacksShareGroups(features map[string]VersionRange) bool {
 	_, share := features[ShareVersionFeature]
-	return !share && !isApache(features)
+	return !share && !IsApache(features)
 }

@@ -36,7 +36,7 @@ func (img *Image) TieredTopics() (names []string) {
 // LacksTieredStorage reports whether a node that registers these features is a Tidemark release
 // without tiered storage, or a Tidemark broker on which it is disabled. Apache Kafka does not show that.
 func LacksTieredStorage(features map[string]VersionRange) bool {
-	return features[TieredStorageFeature].Max < 1 && !isApache(features)
+	return features[TieredStorageFeature].Max < 1 && !IsApache(features)
 }
 
 // BrokerLackingTieredStorage returns the lowest id of a registered broker that LacksTieredStorage.

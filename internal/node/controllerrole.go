@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"tidemark/internal/config"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/peer"
-	"tidemark/internal/placement"
 	"tidemark/internal/quorum"
 )
 
@@ -41,8 +41,7 @@ func (n *Node) startController(nodeCtx context.Context) {
 	}
 	go n.yieldWhileDegraded(ctx, q)
 	r := peer.ControllerRegistration{Controller: n.o.Config.NodeID, Incarnation: RandomUUID(),
-		Listeners: n.advertised(true), Features: append(registeredFeatures(), peer.Feature{Name: placement.Feature, Max: 1},
-			peer.Feature{Name: metadata.QuorumCapability, Max: 1}, peer.Feature{Name: metadata.TieredStorageFeature, Max: 1})}
+		Listeners: n.advertised(true), Features: registeredFeatures(feature.Controller, nil)}
 	if q.HandedOver() {
 		r.Features = append(r.Features, peer.Feature{Name: metadata.HandoverCapability, Max: 1})
 	}

@@ -6,10 +6,9 @@ import (
 
 	"tidemark/internal/api"
 	"tidemark/internal/controller"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
-	"tidemark/internal/mirror"
 	"tidemark/internal/peer"
-	"tidemark/internal/placement"
 	"tidemark/internal/recovery"
 )
 
@@ -22,19 +21,25 @@ func supportedFeatures() (out []peer.Feature) {
 	return out
 }
 
-// registeredFeatures is what this node lists when it registers with the controller.
-func registeredFeatures() []peer.Feature {
-	return append(supportedFeatures(), peer.Feature{Name: metadata.CoordinatorsCapability, Max: 1},
-		peer.Feature{Name: mirror.Capability, Max: 1}, peer.Feature{Name: metadata.MinRacksCapability, Max: 1})
+// registeredFeatures is what a node lists when it registers in a role.
+func registeredFeatures(role feature.Role, settings map[string]bool) []peer.Feature {
+	names := feature.Advertised(role, settings)
+	// These two describe the protocol that the node speaks. No operator enables them.
+	if role == feature.Broker {
+		names = append(names, recovery.Feature)
+	} else {
+		names = append(names, metadata.QuorumCapability)
+	}
+	all := supportedFeatures()
+	for _, name := range names {
+		all = append(all, peer.Feature{Name: name, Max: 1})
+	}
+	return all
 }
 
 // brokerFeatures is registeredFeatures for a broker.
 func brokerFeatures(tiers bool) []peer.Feature {
-	all := append(registeredFeatures(), peer.Feature{Name: recovery.Feature, Max: 1}, peer.Feature{Name: placement.Feature, Max: 1})
-	if tiers {
-		all = append(all, peer.Feature{Name: metadata.TieredStorageFeature, Max: 1})
-	}
-	return all
+	return registeredFeatures(feature.Broker, map[string]bool{feature.TieredStorage.BrokerSetting: tiers})
 }
 
 // featuresOf are the levels that this build supports and that the cluster runs.

@@ -87,7 +87,7 @@ func TestMinRacksAndThePreviousRelease(t *testing.T) {
 	replace(second, cluster.Binary(t))
 	prints(t, first.Addr(), "config set --topic orders min.insync.racks=2", "Updated")
 
-	second.Expect("does not enforce min.insync.racks|UNSUPPORTED_VERSION")
+	second.Expect("does not support min.insync.racks|UNSUPPORTED_VERSION")
 	second.Stop()
 	second.Program = old
 	second.Start()
