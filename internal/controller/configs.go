@@ -195,10 +195,10 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 	if res := c.checkELRConfigs(t.img, r, old, now); res.Failed() {
 		return res
 	}
-	if res := c.checkCleanupPolicy(t.img, r, now); res.Failed() {
-		return res
-	}
 	if r.Type == metadata.TopicResource {
+		if res := c.defaults().CheckSystemTopicConfigs(t.img, r.Name, now); res.Failed() {
+			return res
+		}
 		if res := c.checkTiering(t.img, old, now); res.Failed() {
 			return res
 		}

@@ -15,7 +15,7 @@ import (
 // SafetyConfig is the cluster-wide dynamic config that suspends the rules with a legitimate exception.
 const SafetyConfig = "tidemark.safety.rules.enable"
 
-// CleanupPolicyConfig is the topic config that CheckCleanupPolicy is about.
+// CleanupPolicyConfig is the topic config that selects retention, compaction or both.
 const CleanupPolicyConfig = "cleanup.policy"
 
 const safetyOverride = " To do it anyway, first set the cluster-wide broker config " + SafetyConfig + "=false."
@@ -30,49 +30,25 @@ func CheckPartitionIncrease(img *metadata.Image, topic string, count int32) Resu
 	if res := checkMirrorPartitions(img, topic); res.Failed() {
 		return res
 	}
-	if locatesRemoteSegments(img, topic) && int(count) > len(img.Topics.ByName[topic].Partitions) {
-		return fail(PolicyViolation, "Cannot add partitions to %s: brokers locate remote segments by its partition count, so "+
-			"tiered topics would lose theirs.", topic)
-	}
-	if t := img.Topics.ByName[topic]; t == nil || !model.IsInternalTopic(topic) || int(count) <= len(t.Partitions) {
+	system, needed := neededSystemTopic(img, topic)
+	if t := img.Topics.ByName[topic]; !needed || int(count) <= len(t.Partitions) {
 		return Result{}
 	}
-	return fail(PolicyViolation, "Cannot add partitions to the internal topic %s: coordinators locate their state by the "+
-		"partition count, so existing groups or transactions would lose theirs.", topic)
+	return fail(PolicyViolation, "Cannot add partitions to the internal topic %s: brokers locate its records by the "+
+		"partition count, so %s would be lost.", topic, system.Holds)
 }
 
-// CheckTopicDeletion rejects the deletion of an internal topic.
+// CheckTopicDeletion rejects the deletion of a system topic, or of a topic that is being recovered.
 func CheckTopicDeletion(img *metadata.Image, topic string) Result {
-	if locatesRemoteSegments(img, topic) && !SafetySuspended(img) {
-		return fail(PolicyViolation, "Deleting %s makes the remote segments of all tiered topics unreadable."+safetyOverride, topic)
-	}
 	if img.IsRecovering(topic) && !SafetySuspended(img) {
 		return fail(PolicyViolation, "Topic %s is being recovered from tiered storage. To remove it and keep its segments, run "+
 			"tidemark tiered cancel %[1]s.", topic)
 	}
-	if img.Topics.ByName[topic] == nil || !model.IsInternalTopic(topic) || SafetySuspended(img) {
+	system, needed := neededSystemTopic(img, topic)
+	if !needed || SafetySuspended(img) {
 		return Result{}
 	}
-	return fail(PolicyViolation, "Deleting the internal topic %s destroys the state of all groups or transactions in it."+
-		safetyOverride, topic)
-}
-
-// CheckCleanupPolicy rejects a change after which retention deletes records of an internal topic. policy is
-// the topic's new override, or nil if it will inherit.
-func (d Defaults) CheckCleanupPolicy(img *metadata.Image, topic string, policy *string) Result {
-	if img.Topics.ByName[topic] == nil || !model.IsInternalTopic(topic) || SafetySuspended(img) {
-		return Result{}
-	}
-	def, _ := LookupTopicConfig(CleanupPolicyConfig)
-	next, _ := d.Inherited(img, def)
-	if policy != nil {
-		next = *policy
-	}
-	if !deletes(next) || d.Deletes(img, topic) || topic == metadata.ShareStateTopic { // see CheckShareStateConfigs
-		return Result{}
-	}
-	return fail(PolicyViolation, "The internal topic %s must keep cleanup.policy=compact: with delete, retention removes "+
-		"offsets or transactions that are still in use."+safetyOverride, topic)
+	return fail(PolicyViolation, "Deleting the internal topic %s destroys %s."+safetyOverride, topic, system.Holds)
 }
 
 // Deletes reports whether retention applies to a topic.
@@ -81,19 +57,6 @@ func (d Defaults) Deletes(img *metadata.Image, topic string) bool {
 }
 
 func deletes(policy string) bool { return slices.Contains(setting.Members(policy), "delete") }
-
-func (c *Core) checkCleanupPolicy(img *metadata.Image, r metadata.Resource, next map[string]string) Result {
-	if r.Type != metadata.TopicResource {
-		return Result{}
-	}
-	if res := CheckShareStateConfigs(img, r.Name, next); res.Failed() {
-		return res
-	}
-	if policy, set := next[CleanupPolicyConfig]; set {
-		return c.defaults().CheckCleanupPolicy(img, r.Name, &policy)
-	}
-	return c.defaults().CheckCleanupPolicy(img, r.Name, nil)
-}
 
 // CheckUnregistration rejects the removal of the only registered broker that has all committed records of a
 // partition.

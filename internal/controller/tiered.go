@@ -108,8 +108,3 @@ func (c *Core) checkTieringSupport(img *metadata.Image) Result {
 	}
 	return Result{}
 }
-
-// locatesRemoteSegments reports whether tiered topics depend on this topic.
-func locatesRemoteSegments(img *metadata.Image, topic string) bool {
-	return topic == metadata.RemoteLogMetadataTopic && img.Topics.ByName[topic] != nil && len(img.TieredTopics()) > 0
-}

@@ -196,4 +196,4 @@ func PartitionOf(group string, partitions int32) int32 {
 }
 
 // OffsetsTopic is the name of the topic that holds groups and offsets.
-const OffsetsTopic = "__consumer_offsets"
+const OffsetsTopic = model.OffsetsTopic

@@ -36,8 +36,7 @@ func New(caller acl.Caller, img *metadata.Image, seed maphash.Seed) *Mask {
 
 // Hides reports whether the principal may not describe a resource. The internal topics exist in every cluster.
 func (m *Mask) Hides(t acl.ResourceType, name string) bool {
-	if m == nil || name == "" || t == acl.Topic && (name == "__consumer_offsets" || name == metadata.TransactionStateTopic ||
-		name == metadata.ShareStateTopic) {
+	if m == nil || name == "" || t == acl.Topic && model.IsInternalTopic(name) {
 		return false
 	}
 	r := acl.Resource{Type: t, Name: name}

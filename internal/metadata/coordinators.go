@@ -10,7 +10,7 @@ import (
 )
 
 // TransactionStateTopic holds the state of the transaction coordinators.
-const TransactionStateTopic = "__transaction_state"
+const TransactionStateTopic = model.TransactionStateTopic
 
 // CoordinatorsCapability is listed in the registration of every Tidemark node that implements
 // transactions and KIP-848 consumer groups. Older releases list transaction.version and

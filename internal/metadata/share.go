@@ -1,9 +1,13 @@
 package metadata
 
-import "errors"
+import (
+	"errors"
+
+	"tidemark/internal/model"
+)
 
 // ShareStateTopic holds the state of the share coordinators.
-const ShareStateTopic = "__share_group_state"
+const ShareStateTopic = model.ShareStateTopic
 
 // ShareDeadLetterLevel is the level of share.version that adds the dead-letter queue (KIP-1191).
 const ShareDeadLetterLevel = 2

@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
+	"tidemark/internal/model"
 	"tidemark/internal/peer"
 )
 
@@ -35,9 +35,6 @@ func NewCreator(to CreateChannel, others bool, internal ...peer.NewTopic) *Creat
 	return c
 }
 
-// reservedTopics are internal topics that must never be created with the defaults of ordinary topics.
-var reservedTopics = []string{"__transaction_state", "__share_group_state"}
-
 const (
 	createTimeout  = 30 * time.Second
 	maxPendingName = 1000 // concurrent creations; clients retry the rest
@@ -49,7 +46,7 @@ func (c *Creator) CreateAsync(names []string) {
 	var todo []peer.NewTopic
 	for _, n := range names {
 		topic, internal := c.internal[n]
-		if !internal && slices.Contains(reservedTopics, n) {
+		if !internal && model.IsInternalTopic(n) { // it must never get the defaults of ordinary topics
 			continue
 		}
 		if !internal {

@@ -1,0 +1,55 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/setting"
+)
+
+// neededSystemTopic returns the row of a system topic that exists and whose records the cluster depends on.
+func neededSystemTopic(img *metadata.Image, topic string) (model.SystemTopic, bool) {
+	system, ok := model.LookupSystemTopic(topic)
+	if !ok || img.Topics.ByName[topic] == nil {
+		return system, false
+	}
+	return system, topic != model.RemoteLogMetadataTopic || len(img.TieredTopics()) > 0
+}
+
+// CheckSystemTopicConfigs is a safety rule. It rejects a change after which retention or compaction removes records
+// that a system topic must keep. next holds the topic's overrides after the change. A value that is already wrong
+// may stay, so that it blocks no other change.
+func (d Defaults) CheckSystemTopicConfigs(img *metadata.Image, topic string, next map[string]string) Result {
+	system, ok := model.LookupSystemTopic(topic)
+	if !ok || !system.Internal || img.Topics.ByName[topic] == nil || SafetySuspended(img) {
+		return Result{}
+	}
+	mustKeep := func(config, remover string) Result {
+		return fail(PolicyViolation, "The internal topic %s must keep %s: %s removes %s."+safetyOverride,
+			topic, config, remover, system.Holds)
+	}
+	policy, overridden := next[CleanupPolicyConfig]
+	if system.Compacted {
+		if !overridden {
+			def, _ := LookupTopicConfig(CleanupPolicyConfig)
+			policy, _ = d.Inherited(img, def)
+		}
+		if deletes(policy) && !d.Deletes(img, topic) {
+			return mustKeep("cleanup.policy=compact", "with delete, retention")
+		}
+		return Result{}
+	}
+	// These overrides must stay, because the topic could otherwise inherit any later default.
+	now := img.TopicConfig(topic)
+	for _, name := range []string{"retention.ms", "retention.bytes"} {
+		if next[name] != now[name] && !strings.HasPrefix(strings.TrimSpace(next[name]), "-") {
+			return mustKeep(name+"=-1", "retention")
+		}
+	}
+	if policy != now[CleanupPolicyConfig] && !slices.Equal(setting.Members(policy), []string{"delete"}) {
+		return mustKeep("cleanup.policy=delete", "compaction")
+	}
+	return Result{}
+}
