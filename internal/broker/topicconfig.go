@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"tidemark/internal/commitlog"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
-	"tidemark/internal/placement"
 	"tidemark/internal/record"
 )
 
@@ -287,7 +287,7 @@ func (b *Broker) configsChanged(img *metadata.Image, d *metadata.Delta) {
 		switch {
 		case r.Type == metadata.TopicResource:
 			topics = append(topics, r.Name)
-		case r.Type == metadata.BrokerResource && placement.ChangesOtherConfigs(d, img, r):
+		case r.Type == metadata.BrokerResource && feature.ChangesSettings(d, img, r):
 			all = true
 		}
 	}

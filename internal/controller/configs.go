@@ -49,7 +49,7 @@ func (c *Core) decideAlterConfigs(t *step, r *AlterConfigs) *AlterConfigsRespons
 		if !res.Failed() {
 			res = c.alterResource(t, rep.Resource, func(old map[string]string) (map[string]string, Result) {
 				now, res := replacement(rep)
-				return keepMirrorConfigs(rep.Resource, old, keepIntent(t.img, old, now)), res
+				return keepState(t.img, rep.Resource, old, now), res
 			})
 		}
 		resp.Resources = append(resp.Resources, res)
@@ -186,7 +186,7 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 	if res.Failed() {
 		return res
 	}
-	if res := checkMirrorConfigs(r, old, now); res.Failed() {
+	if res := checkStateConfigs(r, old, now); res.Failed() {
 		return res
 	}
 	if now, res = c.normalizeValues(r, now, old); res.Failed() {

@@ -50,22 +50,6 @@ func (c *Core) degraded() []model.BrokerID {
 	return slices.Compact(ids)
 }
 
-// keepIntent carries the placement configs over a legacy AlterConfigs, which replaces all configs
-// of a resource. Its client may not know them, or may echo a stale ledger.
-func keepIntent(img *metadata.Image, old, replacement map[string]string) map[string]string {
-	now := maps.Clone(old)
-	if now == nil {
-		now = map[string]string{}
-	}
-	maps.DeleteFunc(now, func(name, _ string) bool { return !placement.IsKey(name) && !metadata.IsRackStateKey(name) })
-	for _, name := range slices.Sorted(maps.Keys(replacement)) {
-		if !placement.IsControllerKey(name) && !metadata.IsRackStateKey(name) {
-			now[placement.CanonicalKey(img, name)] = replacement[name]
-		}
-	}
-	return now
-}
-
 // maintenanceKeys lists the current maintenance configs that ops set again. They are admitted again,
 // because the client takes a success as permission to stop the node now.
 func maintenanceKeys(img *metadata.Image, ops []ConfigOp) (names []string) {
@@ -87,11 +71,6 @@ func (c *Core) admitIntent(t *step, r metadata.Resource, old, now map[string]str
 		}
 	}
 	switch {
-	case r == placement.Resource && old[placement.LedgerKey] != now[placement.LedgerKey]:
-		return fail(InvalidConfig, "only the controller writes %s", placement.LedgerKey)
-	case r == placement.Resource && old[placement.DegradedKey] != now[placement.DegradedKey]:
-		return fail(InvalidConfig, "only the controller writes %s; to release a slow broker, set %s=%s",
-			placement.DegradedKey, health.PolicyConfig, health.PolicyReport)
 	case len(set) == 0:
 		return Result{}
 	case r != placement.Resource:

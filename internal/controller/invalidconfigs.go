@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
-	"tidemark/internal/mirror"
 )
 
 // Outdated is a stored config that an earlier release accepted but that fails current validation.
@@ -36,7 +36,7 @@ func FindOutdated(img *metadata.Image, validate func(name, value string) error) 
 func invalidReason(t metadata.ResourceType, name, value string, validate func(name, value string) error) string {
 	def, known := definition(t, name)
 	if !known {
-		if mirror.IsStateConfig(t, name) {
+		if _, isState := feature.LookupState(t, name); isState {
 			return ""
 		}
 		if t == metadata.TopicResource && (name == "message.format.version" || name == "message.downconversion.enable") {

@@ -114,15 +114,10 @@ func checkRackNames(r metadata.Resource, old, now map[string]string) Result {
 	if r.Type != metadata.BrokerResource {
 		return Result{}
 	}
-	for _, name := range slices.Sorted(maps.Keys(old)) {
-		if metadata.IsRackStateKey(name) && !has(now, name) {
-			return fail(InvalidConfig, "Only the controller writes %s.", name)
-		}
-	}
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		switch {
 		case has(old, name) && old[name] == now[name]:
-		case metadata.IsRackStateKey(name), name == metadata.RelaxedRacksConfig:
+		case name == metadata.RelaxedRacksConfig:
 			return fail(InvalidConfig, "Only the controller writes %.200s. To relax %s, run tidemark racks relax.",
 				name, metadata.MinRacksConfig)
 		case metadata.IsRackConfig(name) && r.Name != "":

@@ -321,8 +321,8 @@ func TestMinRacksIsRejectedWithTheNumbers(t *testing.T) {
 	s.want(s.configure("", "min.insync.racks=2"), "")
 	s.want(s.configure("narrow", "min.insync.racks"), "narrow-0 has 2 replica(s)")
 	for setting, text := range map[string]string{"min.insync.racks=0": "at least 1", "min.insync.racks=two": "Invalid value",
-		"min.insync.racks.relaxed=1": "Only the controller", metadata.AnyRelaxedKey + "=x": "Only the controller",
-		metadata.TopicRacksKey(s.img.Topics.ByName["narrow"].ID): "Only the controller",
+		"min.insync.racks.relaxed=1": "the controller writes", metadata.AnyRelaxedKey + "=x": "the controller writes",
+		metadata.TopicRacksKey(s.img.Topics.ByName["narrow"].ID): "the controller writes",
 		"min.insync.racks.relax.delay.ms=-2":                     "at least -1"} {
 		s.want(s.configure("", setting), text)
 	}

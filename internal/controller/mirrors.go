@@ -196,29 +196,6 @@ func checkMirrorRegistration(img *metadata.Image, role string, id model.BrokerID
 	return Result{}
 }
 
-// checkMirrorConfigs keeps config requests from changing the state of mirrors.
-func checkMirrorConfigs(r metadata.Resource, old, now map[string]string) Result {
-	for _, configs := range []map[string]string{old, now} {
-		for _, name := range slices.Sorted(maps.Keys(configs)) {
-			if mirror.IsStateConfig(r.Type, name) && (old[name] != now[name] || has(old, name) != has(now, name)) {
-				return fail(PolicyViolation, "The config %.100s holds the state of a cluster mirror. Use tidemark mirrors to change it.",
-					name)
-			}
-		}
-	}
-	return Result{}
-}
-
-// keepMirrorConfigs carries the configs of mirrors over a legacy AlterConfigs, which replaces all configs of a resource.
-func keepMirrorConfigs(r metadata.Resource, old, now map[string]string) map[string]string {
-	for name, value := range old {
-		if mirror.IsStateConfig(r.Type, name) || r == mirror.Resource() && strings.HasPrefix(name, mirror.ConfigPrefix) {
-			now[name] = value
-		}
-	}
-	return now
-}
-
 func checkMirrorPartitions(img *metadata.Image, topic string) Result {
 	if state, ok := mirror.TopicOf(img, topic); ok && state.State != mirror.Promoted {
 		return fail(PolicyViolation, "Cannot add partitions to %s: it belongs to the cluster mirror %s, which follows the source's "+

@@ -25,18 +25,18 @@ const (
 // Apache Kafka rejects unknown topic configs, but keeps unknown broker configs. The controller therefore
 // stores the state of topics among the defaults of all brokers, by topic ID. No client writes these keys.
 const (
-	rackStatePrefix    = "tidemark." + MinRacksConfig + "."
-	topicRacksPrefix   = rackStatePrefix + "topic."
-	relaxedRacksPrefix = rackStatePrefix + "relaxed."
+	RackStatePrefix    = "tidemark." + MinRacksConfig + "."
+	topicRacksPrefix   = RackStatePrefix + "topic."
+	relaxedRacksPrefix = RackStatePrefix + "relaxed."
 
 	// AnyRelaxedKey is set while a topic is relaxed. Its value is RelaxedCluster or RelaxedTopics.
-	AnyRelaxedKey = rackStatePrefix + "relaxation"
+	AnyRelaxedKey = RackStatePrefix + "relaxation"
 	// RelaxedCluster means that an operator relaxed the whole cluster, which includes new topics.
 	RelaxedCluster = "cluster"
 	RelaxedTopics  = "topics"
 
 	// RackChangeKey is set before a change of the rule and removed after its partition changes, which can take several batches.
-	RackChangeKey = rackStatePrefix + "changing"
+	RackChangeKey = RackStatePrefix + "changing"
 )
 
 // MinRacksCapability is listed in the registration of every node that enforces min.insync.racks. It is never finalized.
@@ -49,7 +49,7 @@ func TopicRacksKey(id model.TopicID) string { return topicRacksPrefix + id.Strin
 func RelaxedRacksKey(id model.TopicID) string { return relaxedRacksPrefix + id.String() }
 
 // IsRackStateKey reports whether a broker config is one in which the controller stores the state of min.insync.racks.
-func IsRackStateKey(name string) bool { return strings.HasPrefix(name, rackStatePrefix) }
+func IsRackStateKey(name string) bool { return strings.HasPrefix(name, RackStatePrefix) }
 
 // IsRackConfig reports whether clients use a config name for min.insync.racks.
 func IsRackConfig(name string) bool {

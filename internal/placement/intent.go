@@ -344,14 +344,3 @@ func sortedBrokers[V any](m map[model.BrokerID]V) []model.BrokerID {
 func sortedTopics[V any](m map[model.TopicID]V) []model.TopicID {
 	return slices.SortedFunc(maps.Keys(m), model.UUID.Compare)
 }
-
-// ChangesOtherConfigs reports whether d changes any config of r besides those of this package. The
-// ledger changes with every round of moves, which must not make brokers reconfigure all their logs.
-func ChangesOtherConfigs(d *metadata.Delta, after *metadata.Image, r metadata.Resource) bool {
-	others := func(img *metadata.Image) map[string]string {
-		configs := maps.Clone(img.Configs[r])
-		maps.DeleteFunc(configs, func(name, _ string) bool { return IsKey(name) || metadata.IsRackStateKey(name) })
-		return configs
-	}
-	return r != Resource || !maps.Equal(others(d.Base()), others(after))
-}

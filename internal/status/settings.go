@@ -7,10 +7,9 @@ import (
 
 	"tidemark/internal/controller"
 	"tidemark/internal/explain"
+	"tidemark/internal/feature"
 	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
-	"tidemark/internal/mirror"
-	"tidemark/internal/placement"
 )
 
 // recordConfigChanges journals dynamic config changes. It subscribes to the observer, and ignores the configs of
@@ -32,10 +31,11 @@ func (c *Collector) recordConfigChanges(img *metadata.Image, d *metadata.Delta) 
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			was, had := old[name]
 			is, has := now[name]
-			if had == has && was == is || placement.IsControllerKey(name) { // the controller journals these itself
+			if had == has && was == is {
 				continue
 			}
-			if strings.HasPrefix(name, mirror.PartitionConfigPrefix) { // a failover would fill the journal
+			state, isState := feature.LookupState(r.Type, name)
+			if isState && !state.Journaled {
 				continue
 			}
 			e := journal.New(journal.ConfigChanged)
@@ -47,7 +47,7 @@ func (c *Collector) recordConfigChanges(img *metadata.Image, d *metadata.Delta) 
 				}
 				e.Of, e.Setting = explain.OfTopicNamed(img.Topics.ByID[id].Name), config
 			}
-			if isPublicConfig(e.Setting) || placement.IsKey(name) || c.o.Plain != nil && c.o.Plain(name) {
+			if isPublicConfig(e.Setting) || state.Visibility == feature.Public || c.o.Plain != nil && c.o.Plain(name) {
 				e.Old, e.New = value(was, had), value(is, has)
 			}
 			c.o.Events.Emit(e)

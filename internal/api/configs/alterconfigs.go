@@ -2,14 +2,12 @@ package configs
 
 import (
 	"context"
-	"strings"
 
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
 	"tidemark/internal/controller"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
-	"tidemark/internal/mirror"
-	"tidemark/internal/placement"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -183,5 +181,6 @@ func alteration(msg kmsg.Request) any {
 
 // requiresAlter reports whether a config moves replicas, or decides which ACLs a mirror may delete.
 func requiresAlter(name string) bool {
-	return placement.IsKey(name) || strings.HasPrefix(name, mirror.ConfigPrefix)
+	state, _ := feature.LookupState(metadata.BrokerResource, name)
+	return state.NeedsAlter
 }

@@ -9,9 +9,9 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/controller"
 	"tidemark/internal/diagnosis/requestlog"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/placement"
 	"tidemark/internal/setting"
 	"tidemark/internal/wire"
 
@@ -281,7 +281,7 @@ func (a *describeConfigsAPI) brokerNames(img *metadata.Image) []string {
 	names := slices.Clone(a.names)
 	for _, resource := range []string{"", strconv.Itoa(int(a.Self))} {
 		for name := range img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: resource}] {
-			if !metadata.IsRackStateKey(name) { // described with its topic
+			if !feature.IsHidden(name) {
 				names = append(names, name)
 			}
 		}
@@ -294,7 +294,7 @@ func (a *describeConfigsAPI) brokerNames(img *metadata.Image) []string {
 func (a *describeConfigsAPI) allBrokers(img *metadata.Image) (out []configEntry) {
 	const source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	for name, value := range img.Configs[metadata.Resource{Type: metadata.BrokerResource}] {
-		if metadata.IsRackStateKey(name) {
+		if feature.IsHidden(name) {
 			continue
 		}
 		e := a.brokerEntry(name)
@@ -347,8 +347,8 @@ func (a *describeConfigsAPI) brokerEntry(name string) configEntry {
 	if def, ok := controller.RackSetting(metadata.BrokerResource, name); ok {
 		e.kind = configTypes[def.Kind]
 	}
-	if placement.IsKey(name) {
-		e.kind, e.readOnly = kmsg.ConfigTypeString, placement.IsControllerKey(name)
+	if state, _ := feature.LookupState(metadata.BrokerResource, name); state.Visibility == feature.Public {
+		e.kind, e.readOnly = kmsg.ConfigTypeString, !state.ClientWrites
 	}
 	e.sensitive = e.kind == kmsg.ConfigTypePassword || e.kind == kmsg.ConfigTypeUnknown
 	return e

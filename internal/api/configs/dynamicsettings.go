@@ -9,8 +9,8 @@ import (
 
 	"tidemark/internal/api"
 	"tidemark/internal/controller"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
-	"tidemark/internal/placement"
 	"tidemark/internal/setting"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -116,8 +116,9 @@ func Idle(name string) string { return cmp.Or(idle[name], idleSecurity[name]) }
 func dynamicSetting(name string) bool {
 	_, inherited := synonymOf(name)
 	_, throttle := throttles[name]
+	state, _ := feature.LookupState(metadata.BrokerResource, name)
 	return inherited || throttle || slices.Contains(applied, name) || slices.Contains(doors, ofListener(name)) ||
-		Renews(name) || Idle(name) != "" || placement.IsKey(name) || metadata.IsRackConfig(name)
+		Renews(name) || Idle(name) != "" || state.Visibility == feature.Public || metadata.IsRackConfig(name)
 }
 
 // synonymOf finds the topic config that inherits from a broker setting.
