@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/budget"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/coreio"
+	"tidemark/internal/feature"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/partition"
@@ -112,6 +113,7 @@ var errorCodes = []struct {
 	{quorum.ErrVoterNotFound, kerr.VoterNotFound},
 	{quorum.ErrVotersFixed, kerr.UnsupportedVersion},
 	{quorum.ErrChangeTimedOut, kerr.RequestTimedOut},
+	{feature.ErrUnsupported, kerr.PolicyViolation},
 	{metadata.ErrUnreadable, kerr.InvalidRequest},
 	{active.ErrNotController, kerr.NotController},
 	{active.ErrBusy, kerr.RequestTimedOut}, // retriable, and nothing was done

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/invariants"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -254,15 +255,15 @@ func (t *step) emitChange(ch *change, el eligibility, b ballot, why Reason, brok
 
 // Levels of metadata.version that change what is written.
 const (
-	levelScram         int16 = 11 // 3.5-IV2: credentials of SCRAM
-	levelTokens        int16 = 14 // 3.6-IV2: delegation tokens
-	levelQuietShrink   int16 = 12 // 3.6-IV0: an ISR shrink keeps the leader epoch
-	LevelOfControllers int16 = 15 // 3.7-IV0: controllers register
-	levelDirs          int16 = 17 // 3.7-IV2: directory ids
-	LevelOfELR         int16 = 23 // 4.0-IV1: ELR in partition records
-	LevelOfCordons     int16 = 30 // 4.3-IV0: directories that take no new replicas
-	levelNetworks      int16 = 32 // 4.4-IV1: networks as hosts of ACLs
-	levelUnregister    int16 = 33 // 4.4-IV2: controllers can be unregistered
+	levelScram         int16 = 11                         // 3.5-IV2: credentials of SCRAM
+	levelTokens        int16 = 14                         // 3.6-IV2: delegation tokens
+	levelQuietShrink   int16 = 12                         // 3.6-IV0: an ISR shrink keeps the leader epoch
+	LevelOfControllers int16 = feature.LevelOfControllers // 3.7-IV0: controllers register
+	levelDirs          int16 = 17                         // 3.7-IV2: directory ids
+	LevelOfELR         int16 = 23                         // 4.0-IV1: ELR in partition records
+	LevelOfCordons     int16 = 30                         // 4.3-IV0: directories that take no new replicas
+	levelNetworks      int16 = 32                         // 4.4-IV1: networks as hosts of ACLs
+	levelUnregister    int16 = 33                         // 4.4-IV2: controllers can be unregistered
 )
 
 func padDirs(p *metadata.Partition) []model.DirectoryID {

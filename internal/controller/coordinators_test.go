@@ -56,7 +56,7 @@ func TestCoordinatorGate(t *testing.T) {
 			img.Topics.ByName[metadata.TransactionStateTopic] = &metadata.Topic{}
 		}
 		update := func(level int16) bool {
-			return !checkCoordinatorUpgrade(img, 8, FeatureUpdate{Name: txns, Level: level}).Failed()
+			return !checkLevelUpgrade(img, 8, FeatureUpdate{Name: txns, Level: level}).Failed()
 		}
 		admits := func(kind rune) bool { return !checkFeatures(img, &RegisterBroker{Features: kinds[kind]}).Failed() }
 		got := [...]bool{img.TransactionsEnabled() == nil, img.ConsumerGroupsEnabled() == nil, update(2), admits('o')}

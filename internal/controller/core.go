@@ -168,6 +168,9 @@ func (c *Core) Decide(req any, env Env) Decision {
 			return Decision{Err: err}
 		}
 	}
+	if err := c.gateCapabilities(t); err != nil {
+		return Decision{Err: err}
+	}
 	recs := c.addToOverlay(t)
 	return Decision{Records: recs, Response: resp, Evidence: t.evidence}
 }

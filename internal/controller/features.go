@@ -121,7 +121,7 @@ func (c *Core) checkFeatureUpdate(t *step, u FeatureUpdate) Result {
 	if u.Name == metadata.ELRVersionFeature && u.Level > 0 && t.img.MetadataVersion() < LevelOfELR {
 		return wrong("It depends on metadata.version %d.", LevelOfELR)
 	}
-	if res := checkCoordinatorUpgrade(t.img, c.cfg.NodeID, u); res.Failed() {
+	if res := checkLevelUpgrade(t.img, c.cfg.NodeID, u); res.Failed() {
 		return res
 	}
 	if res := c.brokersSupport(t.img, u); res.Failed() {

@@ -1,17 +1,20 @@
 package controller
 
 import (
+	"errors"
 	"maps"
 	"strings"
 	"testing"
 
+	"tidemark/internal/feature"
+	"tidemark/internal/feature/featuretest"
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
 )
 
-// featuresOfRelease returns what a node registers. The release is "0.2", "0.3", "0.4" or "kafka".
+// featuresOfRelease returns what a node registers. The release is "0.2", "0.3", "0.4", "this" or "kafka".
 func featuresOfRelease(release string) map[string]metadata.VersionRange {
 	features := SupportedFeatures()
 	add := func(names ...string) {
@@ -27,6 +30,9 @@ func featuresOfRelease(release string) map[string]metadata.VersionRange {
 	}
 	if release == "0.4" {
 		add(metadata.TieredStorageFeature, mirror.Capability, metadata.MinRacksCapability)
+	}
+	if release == "this" {
+		add(feature.Advertised(feature.Controller, nil)...)
 	}
 	return features
 }
@@ -117,12 +123,12 @@ func TestEachCapabilityAtEachGate(t *testing.T) {
 	}
 	// One word per gate, and one letter per release.
 	for capability, want := range map[string]string{
-		"transaction.version": "F... F... FFFF F... V... ....",
-		"share.version":       "FF.. FF.. FFFF .... VV.. ....",
+		"transaction.version": "F... F... FFFF .... V... V...",
+		"share.version":       "FF.. FF.. FFFF .... VV.. VV..",
 		"placement":           ".... C..C .... .... .... ....",
-		"tiers":               "CC.. CC.. CCCC .... VV.. ....",
+		"tiers":               "CC.. CC.. CCCC .... VV.. VV..",
 		"mirrors":             "PP.P PP.P PPPP .... VV.V VV.V",
-		"racks":               "CC.C CC.C CCCC .... VV.V ....",
+		"racks":               "CC.C CC.C CCCC .... VV.V VV.V",
 	} {
 		words := make([]string, len(gates))
 		for i, gate := range gates {
@@ -214,4 +220,41 @@ func TestEachStateConfigUnderEachRequest(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
+}
+
+// One row is all that a capability needs. Packages quorum and explain test their gates with the same row.
+func TestMadeUpCapability(t *testing.T) {
+	featuretest.Add(t)
+	g := newGated(t)
+	enable := &IncrementalAlterConfigs{Resources: []ConfigChange{{Resource: placement.Resource,
+		Ops: []ConfigOp{{Name: featuretest.Config, Op: ConfigSet, Value: new("true")}}}}}
+	rejected := func(text string) {
+		t.Helper()
+		if d := g.core.Decide(enable, g.env()); !errors.Is(d.Err, feature.ErrUnsupported) || !strings.Contains(d.Err.Error(), text) {
+			t.Fatalf("got %v, want %q", d.Err, text)
+		}
+	}
+	rejected("broker 1 runs an older")
+	g.want(g.addBroker(1, "this"), "")
+	g.want(g.addBroker(2, "this"), "")
+	g.setVoters(g.cfg.NodeID, 9)
+	rejected("controller 9 is a voter but is not registered")
+	g.want(g.addController(9, "0.4"), "")
+	rejected("controller 9 runs an older")
+	g.want(g.addController(9, "this"), "")
+	g.want(g.configure("", featuretest.Config+"=true"), "")
+
+	g.want(g.addBroker(3, "0.4"), "does not support teleportation")
+	g.want(g.addBroker(3, "kafka"), "does not support teleportation")
+	g.want(g.addController(9, "0.4"), "does not support teleportation")
+	if feature.CheckVoter(g.img, 9) == nil {
+		t.Error("the previous registration of controller 9 hides its downgrade")
+	}
+	if _, err := feature.CheckRelease(g.img); err == nil {
+		t.Error("the log can be released to Apache Kafka")
+	}
+	g.want(g.configure("t", "retention.ms=1"), "") // the older voter blocks no other change
+
+	g.want(g.configure("", featuretest.Config), "")
+	g.want(g.addBroker(3, "0.4"), "")
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/health"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -91,9 +92,8 @@ func (c *Core) admitIntent(t *step, r metadata.Resource, old, now map[string]str
 
 func (c *Core) checkIntent(t *step, next *placement.Intent, set []string) Result {
 	t.refresh()
-	if ids := placement.OutdatedControllers(t.img); len(ids) > 0 && !slices.Equal(set, []string{placement.PausedKey}) {
-		return fail(InvalidConfig, "controller(s) %v run a release that would ignore %s after a failover; finish the upgrade first, "+
-			"and use can-stop instead of maintenance mode until then", ids, set[0])
+	if why := feature.Placement.Obstacle(t.img, c.cfg.NodeID); why != "" && !slices.Equal(set, []string{placement.PausedKey}) {
+		return fail(InvalidConfig, "cannot set %s: %s. Until then, use can-stop instead of maintenance mode", set[0], why)
 	}
 	cluster := c.placementCluster(t.img)
 	cluster.Usage = t.observed.Usage

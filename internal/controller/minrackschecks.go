@@ -6,37 +6,17 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
 )
 
-// CheckRackEnforcement rejects min.insync.racks above 1 while a node would ignore it. A broker applies it too before
-// it forwards a change, because Apache Kafka and older controllers store any broker config.
-func CheckRackEnforcement(img *metadata.Image, minRacks int) Result {
-	if why := img.MinRacksObstacle(); why != "" && minRacks > 1 {
-		return fail(InvalidConfig, "Cannot set %s=%d: %s. Upgrade or replace that node, or unregister it if it was removed.",
-			metadata.MinRacksConfig, minRacks, why)
-	}
-	return Result{}
-}
-
 // checkRackSupport rejects a value above 1 that the cluster's nodes cannot enforce or its racks cannot meet.
 func (c *Core) checkRackSupport(img *metadata.Image, n int) Result {
 	const cannot = "Cannot set " + metadata.MinRacksConfig + "=%d: "
-	if res := CheckRackEnforcement(img, n); res.Failed() {
-		return res
-	}
-	for _, v := range img.Voters {
-		switch {
-		case v.ID == c.cfg.NodeID || img.Controllers[v.ID] != nil:
-		case img.MetadataVersion() < LevelOfControllers:
-			return fail(InvalidConfig, cannot+"the releases of the controllers are unknown below metadata.version 3.7. "+
-				"Run tidemark features upgrade first.", n)
-		default:
-			return fail(InvalidConfig, cannot+"controller %d is a voter but is not registered, so its release is unknown. "+
-				"Start it and try again, or remove it from the quorum.", n, v.ID)
-		}
+	if why := feature.MinRacks.Obstacle(img, c.cfg.NodeID); why != "" {
+		return fail(InvalidConfig, cannot+"%s.", n, why)
 	}
 	ids := brokerIDs(img)
 	if missing := kept(ids, func(id model.BrokerID) bool { return img.RackOf(id) == "" }); len(missing) > 0 {

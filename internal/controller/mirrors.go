@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
@@ -79,8 +80,8 @@ func (c *Core) createMirror(t *step, r *mirror.Request, old mirror.Mirror, exist
 	case id == c.cfg.ClusterID:
 		return fail(InvalidRequest, "The source has this cluster's own ID, %s. A cluster cannot mirror itself.", id)
 	}
-	if res := c.checkMirrorSupport(t.img); res.Failed() {
-		return res
+	if why := feature.Mirrors.Obstacle(t.img, c.cfg.NodeID); why != "" {
+		return fail(PolicyViolation, "Cannot create a mirror: %s.", why)
 	}
 	m := mirror.Mirror{Name: r.Mirror, SourceClusterID: r.SourceClusterID, OwnProducerIDs: model.ProducerID(t.img.NextProducerID)}
 	if res := c.putSettings(t, m, r.Settings); res.Failed() {
@@ -155,44 +156,6 @@ func deleteMirror(t *step, m mirror.Mirror, out *mirror.Response) Result {
 	}
 	key := mirror.ConfigPrefix + m.Name
 	remove(mirror.Resource(), func(name string) bool { return name == key || strings.HasPrefix(name, key+".") })
-	return Result{}
-}
-
-// checkMirrorSupport rejects a mirror while a node would accept writes to its topics, or admit such a broker.
-func (c *Core) checkMirrorSupport(img *metadata.Image) Result {
-	const format = "Cannot create a mirror: %s %d runs Apache Kafka or an older Tidemark release, which would accept writes to " +
-		"mirror topics. Upgrade it, or unregister it if it was removed."
-	for _, id := range brokerIDs(img) {
-		if img.Brokers[id].Features[mirror.Capability].Max < 1 {
-			return fail(PolicyViolation, format, "broker", id)
-		}
-	}
-	if img.MetadataVersion() < LevelOfControllers {
-		return fail(PolicyViolation, "Cannot create a mirror: controllers register their release only from metadata.version 3.7 on. "+
-			"Run tidemark features upgrade first.")
-	}
-	for _, id := range slices.Sorted(maps.Keys(img.Controllers)) {
-		if id != c.cfg.NodeID && !img.RemovedController(id) && img.Controllers[id].Features[mirror.Capability].Max < 1 {
-			return fail(PolicyViolation, format, "controller", id)
-		}
-	}
-	for _, v := range img.Voters {
-		if v.ID != c.cfg.NodeID && img.Controllers[v.ID] == nil {
-			return fail(PolicyViolation, "Cannot create a mirror: controller %d is a voter but is not registered, so its release is "+
-				"unknown. Start it and try again, or remove it from the quorum.", v.ID)
-		}
-	}
-	return Result{}
-}
-
-func checkMirrorRegistration(img *metadata.Image, role string, id model.BrokerID, features map[string]metadata.VersionRange) Result {
-	if features[mirror.Capability].Max >= 1 {
-		return Result{}
-	}
-	if all := mirror.All(img); len(all) > 0 {
-		return fail(UnsupportedVersion, "%s %d runs Apache Kafka or an older Tidemark release, but this cluster has the mirror %s. "+
-			"Upgrade the node, or first promote and delete every mirror.", role, id, all[0].Name)
-	}
 	return Result{}
 }
 

@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 )
 
@@ -17,19 +18,19 @@ func (c *Core) decideRegisterController(t *step, r *RegisterController) *Registe
 		return &RegisterControllerResponse{Result: fail(InvalidRequest,
 			"invalid registration for controller %d with %d listeners", r.Controller, len(r.Endpoints))}
 	}
-	if res := checkMirrorRegistration(t.img, "Controller", r.Controller, r.Features); res.Failed() {
-		return &RegisterControllerResponse{Result: res}
-	}
+	// A rejected registration is recorded too. A controller keeps running without one, and its previous
+	// registration would hide a downgrade from the check of new voters and from explain.
+	res := checkCapabilities(t.img, feature.Node{Role: feature.Controller, ID: r.Controller, Features: r.Features})
 	features := featureRanges(r.Features)
 	if old := t.img.Controllers[r.Controller]; old != nil && old.Incarnation == r.Incarnation &&
 		slices.Equal(old.Endpoints, r.Endpoints) && slices.Equal(featureRanges(old.Features), features) {
-		return &RegisterControllerResponse{}
+		return &RegisterControllerResponse{Result: res}
 	}
 	t.emit(&metadata.RegisterControllerRecord{
 		ControllerID: r.Controller, Incarnation: r.Incarnation,
 		Endpoints: slices.Clone(r.Endpoints), Features: features,
 	})
-	return &RegisterControllerResponse{}
+	return &RegisterControllerResponse{Result: res}
 }
 
 // decideUnregisterController forgets a controller that is gone, so that what it

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/setting"
 )
@@ -88,23 +89,8 @@ func (c *Core) checkTieringSupport(img *metadata.Image) Result {
 		return fail(InvalidConfig, "Tiered Storage functionality is disabled in the broker. Topic cannot be "+
 			"configured with remote log storage. Set %s=true on every broker.", remoteSystemSetting)
 	}
-	if id, found := img.BrokerLackingTieredStorage(); found {
-		return fail(InvalidConfig, "Cannot enable tiered storage: broker %d runs an older Tidemark release or lacks %s=true. "+
-			"Upgrade or reconfigure it, or unregister it if it was removed.", id, remoteSystemSetting)
-	}
-	if img.MetadataVersion() < LevelOfControllers {
-		return Result{}
-	}
-	for _, v := range img.Voters {
-		switch r := img.Controllers[v.ID]; {
-		case v.ID == c.cfg.NodeID:
-		case r == nil:
-			return fail(InvalidConfig, "Cannot enable tiered storage: controller %d is a voter but is not registered, so its release "+
-				"is unknown. Start it and try again, or remove it from the quorum.", v.ID)
-		case metadata.LacksTieredStorage(r.Features):
-			return fail(InvalidConfig, "Cannot enable tiered storage: controller %d runs an older Tidemark release. "+
-				"Upgrade it first.", v.ID)
-		}
+	if why := feature.TieredStorage.Obstacle(img, c.cfg.NodeID); why != "" {
+		return fail(InvalidConfig, "Cannot enable tiered storage: %s.", why)
 	}
 	return Result{}
 }

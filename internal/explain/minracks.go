@@ -3,6 +3,7 @@ package explain
 import (
 	"fmt"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -39,7 +40,8 @@ func checkMinRacks(q *inquiry) {
 			Evidence: map[string]any{"topics": topicsAmong(relaxed), "example": p.TP.String()},
 			Advice:   "Restore the missing brokers. The rule returns for a topic once all its ISRs span enough racks."}, nil)
 	}
-	if why := q.Image.MinRacksObstacle(); why != "" && q.wholeCluster() {
+	if n, found := feature.MinRacks.Lacking(q.Image, model.NoBroker); found && q.wholeCluster() {
+		why := feature.MinRacks.Describe(n)
 		q.add(Finding{Code: CodeMinRacksUnenforced, Severity: Warning, Culprit: setting, Never: true,
 			Sentence: "min.insync.racks is set, but " + why, Advice: "Upgrade that node, or set min.insync.racks to 1."}, nil)
 	}

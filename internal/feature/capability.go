@@ -17,7 +17,8 @@ type Capability struct {
 	Title string
 	// Since is the first release that has it.
 	Since string
-	// InUse reports whether the cluster depends on it, with an example such as "topic orders".
+	// InUse reports whether the cluster depends on it, with an example such as "topic orders". It reads only
+	// configs and feature levels.
 	InUse func(*metadata.Image) (example string, ok bool)
 	// Disable is the instruction to stop using it. Commands are in backticks.
 	Disable string
@@ -36,6 +37,8 @@ type Capability struct {
 	// Advisory means that only controllers act on it, and that no record is at risk if they do not. It keeps no
 	// node from registering, and a controller of unknown release counts as capable.
 	Advisory bool
+	// Releasable makes storage release warn instead of fail: Apache Kafka ignores it without harm to existing data.
+	Releasable bool
 	// Admits says which incapable brokers may register while it is in use.
 	Admits Admission
 }
@@ -48,7 +51,7 @@ type Admission int
 const (
 	AdmitNone       Admission = iota
 	AdmitRegistered           // a broker that is already registered without the capability
-	AdmitWhileMixed           // any broker, while one is registered without it, so that a rolling upgrade is reversible
+	AdmitWhileMixed           // any node, while a broker is registered without it, so that a rolling upgrade is reversible
 )
 
 // Role is the role in which a node registers.

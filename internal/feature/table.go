@@ -48,10 +48,11 @@ var Placement = &Capability{
 		}
 		return firstOf("config", names)
 	},
-	Disable:   "delete the `tidemark.placement.*` configs that you have set",
-	Otherwise: "ignore drains, self-healing and maintenance mode",
-	Page:      "../concepts/placement.md#intent",
-	Advisory:  true,
+	Disable:    "delete the `tidemark.placement.*` configs that you have set",
+	Otherwise:  "ignore drains, self-healing and maintenance mode",
+	Page:       "../concepts/placement.md#intent",
+	Advisory:   true,
+	Releasable: true,
 }
 
 // ShareGroups are KIP-932 queues.
@@ -100,14 +101,15 @@ var TieredStorage = &Capability{
 
 // MinRacks is min.insync.racks above 1.
 var MinRacks = &Capability{
-	Name:      metadata.MinRacksCapability,
-	Title:     metadata.MinRacksConfig,
-	Since:     "0.4",
-	InUse:     func(img *metadata.Image) (string, bool) { return "a value above 1", img.RequiresRacks() },
-	Disable:   "set `min.insync.racks` to 1 for the cluster and all topics",
-	Otherwise: "acknowledge records that are in one rack only",
-	Page:      "../concepts/min-insync-racks.md#mixed-clusters",
-	Admits:    AdmitRegistered,
+	Name:       metadata.MinRacksCapability,
+	Title:      metadata.MinRacksConfig,
+	Since:      "0.4",
+	InUse:      func(img *metadata.Image) (string, bool) { return "a value above 1", img.RequiresRacks() },
+	Disable:    "set `min.insync.racks` to 1 for the cluster and all topics",
+	Otherwise:  "acknowledge records that are in one rack only",
+	Page:       "../concepts/min-insync-racks.md#mixed-clusters",
+	Admits:     AdmitRegistered,
+	Releasable: true,
 }
 
 func finalized(features ...string) func(*metadata.Image) (string, bool) {

@@ -3,8 +3,6 @@ package metadata
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"tidemark/internal/model"
 )
@@ -56,37 +54,6 @@ func (i *Image) VoterLackingCoordinators() (model.BrokerID, bool) {
 		}
 	}
 	return 0, false
-}
-
-// RaisesCoordinatorFeature reports whether an update raises transaction.version, group.version or share.version.
-func (i *Image) RaisesCoordinatorFeature(feature string, level int16) bool {
-	return (feature == TransactionVersionFeature || feature == GroupVersionFeature || feature == ShareVersionFeature) &&
-		level > i.Features[feature]
-}
-
-// CoordinatorUpgradeObstacle returns the message that rejects a feature update, or "". None of
-// these features can be raised while a node is registered whose release does not implement it.
-func (i *Image) CoordinatorUpgradeObstacle(feature string, level int16) string {
-	if !i.RaisesCoordinatorFeature(feature, level) {
-		return ""
-	}
-	const format = "Invalid update version %d for feature %s. %s %d runs an older Tidemark release that does not implement it. " +
-		"Upgrade that node first, or unregister it if it was removed."
-	lacks := LacksCoordinators
-	if feature == ShareVersionFeature {
-		lacks = lacksShareGroups
-	}
-	for _, id := range slices.Sorted(maps.Keys(i.Brokers)) {
-		if lacks(i.Brokers[id].Features) {
-			return fmt.Sprintf(format, level, feature, "Broker", id)
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(i.Controllers)) {
-		if lacks(i.Controllers[id].Features) && (feature != ShareVersionFeature || !i.RemovedController(id)) {
-			return fmt.Sprintf(format, level, feature, "Controller", id)
-		}
-	}
-	return ""
 }
 
 // CoordinatorsFinalized reports whether transaction.version or group.version is above 0.

@@ -2,9 +2,6 @@ package metadata
 
 import (
 	"encoding/base64"
-	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -169,20 +166,4 @@ func (p *Partition) Minimum(minISR, minRacks int) model.ISRMinimum {
 // that the leader's own proposal completes.
 func (p *Partition) MinRacks(minRacks int) int {
 	return model.EffectiveMinRacks(minRacks, len(p.Replicas)-min(len(p.Adding), len(p.Removing)))
-}
-
-// MinRacksObstacle names a registered node that cannot enforce min.insync.racks, or is "".
-func (i *Image) MinRacksObstacle() string {
-	const format = "%s %d runs Apache Kafka or an older Tidemark release, which does not enforce it"
-	for _, id := range slices.Sorted(maps.Keys(i.Brokers)) {
-		if i.Brokers[id].Features[MinRacksCapability].Max < 1 {
-			return fmt.Sprintf(format, "broker", id)
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(i.Controllers)) {
-		if i.Controllers[id].Features[MinRacksCapability].Max < 1 && !i.RemovedController(id) {
-			return fmt.Sprintf(format, "controller", id)
-		}
-	}
-	return ""
 }

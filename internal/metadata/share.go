@@ -26,9 +26,3 @@ func (i *Image) ShareGroupsEnabled() error {
 	}
 	return nil
 }
-
-// lacksShareGroups reports whether a node that registers these features is a Tidemark release without share groups.
-func lacksShareGroups(features map[string]VersionRange) bool {
-	_, share := features[ShareVersionFeature]
-	return !share && !IsApache(features)
-}

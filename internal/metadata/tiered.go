@@ -33,22 +33,6 @@ func (img *Image) TieredTopics() (names []string) {
 	return names
 }
 
-// LacksTieredStorage reports whether a node that registers these features is a Tidemark release
-// without tiered storage, or a Tidemark broker on which it is disabled. Apache Kafka does not show that.
-func LacksTieredStorage(features map[string]VersionRange) bool {
-	return features[TieredStorageFeature].Max < 1 && !IsApache(features)
-}
-
-// BrokerLackingTieredStorage returns the lowest id of a registered broker that LacksTieredStorage.
-func (img *Image) BrokerLackingTieredStorage() (lowest model.BrokerID, found bool) {
-	for id, b := range img.Brokers {
-		if LacksTieredStorage(b.Features) && (!found || id < lowest) {
-			lowest, found = id, true
-		}
-	}
-	return lowest, found
-}
-
 // FastFollowersByDefault is the default of follower.fetch.last.tiered.offset.enable. A cluster
 // that comes from Apache Kafka keeps Kafka's default.
 func (img *Image) FastFollowersByDefault() bool {

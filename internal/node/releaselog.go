@@ -5,8 +5,7 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
-	"tidemark/internal/mirror"
+	"tidemark/internal/feature"
 	"tidemark/internal/model"
 	"tidemark/internal/quorum"
 	"tidemark/internal/vfs"
@@ -21,6 +20,8 @@ type ReleasedLog struct {
 	Needed   bool   `json:"needed"`
 	Released bool   `json:"released"`
 	Backup   string `json:"backup,omitempty"`
+	// Warnings name the features in use that Apache Kafka ignores.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // ReleaseLog prepares a stopped controller's directory for Apache Kafka. Unless execute is set, it
@@ -39,10 +40,11 @@ func ReleaseLog(c *config.Config, execute bool) (ReleasedLog, error) {
 	if err := l.CheckReadable(); err != nil {
 		return r, err
 	}
-	// Where Apache Kafka has already run without a release, Tidemark cannot start to delete a mirror.
+	// Where Apache Kafka has already run without a release, Tidemark cannot start to disable anything.
 	if l.Votes() || l.Released() {
-		if err := checkNoMirrors(l.Image); err != nil {
-			return r, err
+		r.Warnings, err = feature.CheckRelease(l.Image)
+		if err != nil {
+			return r, fmt.Errorf("%w: %w", quorum.ErrNotReleasable, err)
 		}
 	}
 	if r.LogEnd, r.Epoch, r.Needed = l.End.EndOffset, l.End.Epoch, !l.Released(); !r.Needed {
@@ -59,22 +61,4 @@ func ReleaseLog(c *config.Config, execute bool) (ReleasedLog, error) {
 	err = l.Release(commitlog.DefaultConfig(), r.Backup)
 	r.Released = err == nil
 	return r, err
-}
-
-// checkNoMirrors also rejects a mirror without read-only topics, because it can create some after this node has stopped.
-func checkNoMirrors(img *metadata.Image) error {
-	all := mirror.All(img)
-	for _, m := range all {
-		for _, topic := range mirror.Topics(img, m.Name) {
-			if mirror.IsReadOnly(img, topic) {
-				return fmt.Errorf("%w: Apache Kafka would accept writes to topic %s of mirror %s; start the node, run tidemark mirrors "+
-					"promote or failover, delete the mirror, and stop the node again", quorum.ErrNotReleasable, topic, m.Name)
-			}
-		}
-	}
-	if len(all) > 0 {
-		return fmt.Errorf("%w: Apache Kafka does not support cluster mirrors; start the node, run tidemark mirrors delete %s, "+
-			"and stop the node again", quorum.ErrNotReleasable, all[0].Name)
-	}
-	return nil
 }

@@ -56,7 +56,7 @@ func (n *Node) reconcile() {
 	prog := map[uint64]progress{}
 	n.raft.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr progress) { prog[id] = pr })
 	n.announceEpoch()
-	_ = n.recordVoters(p.image) || n.advanceChange(prog, p.image) || n.replaceVoter(prog) || n.promoteLearner(prog, p.image) ||
+	_ = n.recordVoters(p.image) || n.advanceChange(prog, p.image) || n.replaceVoter(prog, p.image) || n.promoteLearner(prog, p.image) ||
 		n.addLearner(prog) || n.recordEndpoint() || n.expireLearner()
 }
 
@@ -98,13 +98,16 @@ func (n *Node) caughtUp(prog map[uint64]progress, id uint64) bool {
 }
 
 // replaceVoter replaces a voter by the caught-up learner of the same node.
-func (n *Node) replaceVoter(prog map[uint64]progress) bool {
+func (n *Node) replaceVoter(prog map[uint64]progress, img *metadata.Image) bool {
 	r := &n.raft
 	for _, id := range r.conf.Learners {
 		m := r.members[id]
 		old, ok := n.voter(m.Node)
 		if !ok || !n.caughtUp(prog, id) || n.responds(prog, old.RaftID()) {
 			continue // the old disk is still there: two processes with one node id
+		}
+		if checkCapabilities(img, m.Node) != nil {
+			continue
 		}
 		n.cfg.Log.Info("replacing voter", "old", old.String(), "new", m.String())
 		return n.changeConf(confContext{}, singleChange(pb.ConfChangeRemoveNode, old.RaftID()), singleChange(pb.ConfChangeAddNode, id))
@@ -122,6 +125,9 @@ func (n *Node) promoteLearner(prog map[uint64]progress, img *metadata.Image) boo
 			continue
 		}
 		if !slices.Contains(n.wal.state().form.Awaited, m.Node) && !n.mayAutoJoin(r.joiners[id], img) {
+			continue
+		}
+		if checkCapabilities(img, m.Node) != nil {
 			continue
 		}
 		voters := append(slices.Clone(r.conf.Voters), id)

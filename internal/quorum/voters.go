@@ -9,11 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
-
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
 )
 
 // Changes of the voter set on request (KIP-853). Raft turns a configuration change into an empty
@@ -197,7 +198,7 @@ func (n *Node) checkSupport(img *metadata.Image, added, removed model.BrokerID) 
 			return fmt.Errorf("%w while controller %d runs Apache Kafka or an older Tidemark release", ErrVotersFixed, m.Node)
 		}
 	}
-	return checkEnforcesRacks(img, added)
+	return checkCapabilities(img, added)
 }
 
 // voter returns the voting member with a node ID.
@@ -252,7 +253,7 @@ func (n *Node) advanceAdd(c *voterChange, prog map[uint64]progress, img *metadat
 	case !n.caughtUp(prog, id):
 		c.waitFor("controller %d has not caught up with the metadata log", c.Node)
 	case awaitsRegistration(img, c.Node):
-		c.waitFor("controller %d has not registered, so it is unknown whether it enforces %s", c.Node, metadata.MinRacksConfig)
+		c.waitFor("%v", feature.CheckVoter(img, c.Node))
 	case n.awaitMajority(c, append(slices.Clone(r.conf.Voters), id)):
 		n.cfg.Log.Info("adding a voter", "member", m.String())
 		return n.changeConf(confContext{}, singleChange(pb.ConfChangeAddNode, id))

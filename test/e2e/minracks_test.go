@@ -83,7 +83,7 @@ func TestMinRacksAndThePreviousRelease(t *testing.T) {
 		cluster.WaitISR(t, c.Bootstrap(), "orders", 2, healed)
 	}
 	replace(first, cluster.Binary(t))
-	prints(t, first.Addr(), "config set --cluster min.insync.racks=2", "broker 2 runs Apache Kafka or an older Tidemark release")
+	prints(t, first.Addr(), "config set --cluster min.insync.racks=2", "broker 2 runs an older Tidemark release")
 	replace(second, cluster.Binary(t))
 	prints(t, first.Addr(), "config set --topic orders min.insync.racks=2", "Updated")
 
@@ -118,7 +118,7 @@ func TestPreviousReleaseCannotBecomeAVoter(t *testing.T) {
 
 	third.Program = cluster.BuildRelease(t, cluster.ThirdRelease)
 	start(third, "--no-initial-controllers")
-	prints(t, first.Addr(), "quorum add 3 --yes", "controller 3 runs an older Tidemark release, which does not enforce")
+	prints(t, first.Addr(), "quorum add 3 --yes", "controller 3 runs an older Tidemark release, which does not support")
 	third.Stop()
 	third.Program = cluster.Binary(t)
 	third.Start()

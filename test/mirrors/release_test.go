@@ -27,9 +27,9 @@ func TestStorageReleaseRejectsMirrors(t *testing.T) {
 		n.Start()
 		n.WaitReady()
 	}
-	rejected("would accept writes to topic orders of mirror dr")
+	rejected("(mirror dr), and Apache Kafka would accept writes")
 	west.repeat("failover", "dr", "--yes")
-	rejected("tidemark mirrors delete dr")
+	rejected("tidemark mirrors delete")
 	west.repeat("delete", "dr", "--yes")
 	n.Stop()
 	if out := cluster.Run(t, "", release...); !strings.Contains(out, "Released it") {

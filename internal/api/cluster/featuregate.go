@@ -3,6 +3,7 @@ package cluster
 import (
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
+	"tidemark/internal/controller"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,7 +11,7 @@ import (
 )
 
 // RegisterFeatureForwarding adds UpdateFeatures (key 57) to a broker's listener. The broker
-// forwards it, unless it would enable transactions or KIP-848 groups while a voter runs an older
+// forwards it, unless it would enable a capability while a voter runs an older
 // release: that voter may be the active controller, and would accept it without checking.
 func RegisterFeatureForwarding(h *api.Handlers, forward *api.Forwarding, view api.ClusterView) {
 	h.RegisterRaw(wire.KeyUpdateFeatures, func(c *api.Call) {
@@ -18,10 +19,11 @@ func RegisterFeatureForwarding(h *api.Handlers, forward *api.Forwarding, view ap
 			return
 		}
 		img := view.Image()
-		if _, older := img.VoterLackingCoordinators(); older && !c.WouldDeny(acl.Cluster, "") {
+		if !c.WouldDeny(acl.Cluster, "") {
 			for _, u := range c.Msg.(*kmsg.UpdateFeaturesRequest).FeatureUpdates {
-				if why := img.CoordinatorUpgradeObstacle(u.Feature, u.MaxVersionLevel); why != "" {
-					c.Fail(api.Errorf(kerr.InvalidUpdateVersion, "%s", why))
+				res := controller.CheckForwardedUpgrade(img, controller.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel})
+				if res.Failed() {
+					c.Fail(api.Errorf(kerr.InvalidUpdateVersion, "%s", res.Message))
 					return
 				}
 			}

@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,7 +9,9 @@ import (
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
 	"tidemark/internal/controller"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
+	"tidemark/internal/model"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -61,14 +64,19 @@ func checkRackAssignment(img *metadata.Image, r metadata.Resource, s assignment)
 		n, _ := strconv.Atoi(value) // the controller rejects other text
 		if t := img.Topics.ByName[r.Name]; r.Type == metadata.TopicResource && t != nil && n > img.RackRule(t.ID).Configured ||
 			r.Type == metadata.BrokerResource && n > img.ClusterMinRacks() {
-			return controller.CheckRackEnforcement(img, n)
+			if why := feature.MinRacks.KnownObstacle(img, model.NoBroker); why != "" {
+				return controller.Result{Code: controller.InvalidConfig, Message: fmt.Sprintf("Cannot set %s=%d: %s.", s.name, n, why)}
+			}
 		}
 	case s.name != metadata.RelaxRacksConfig || r.Type != metadata.BrokerResource:
 	case strings.EqualFold(value, "true") && !img.RequiresRacks():
 		return controller.Result{Code: controller.InvalidConfig, Message: "There is nothing to relax: min.insync.racks is 1."}
-	case img.MinRacksObstacle() != "": // such a controller would store the action, and report success
-		return controller.Result{Code: controller.InvalidConfig,
-			Message: "Cannot relax or restore min.insync.racks: " + img.MinRacksObstacle() + ". Lower min.insync.racks instead."}
+	default:
+		// Such a controller would store the action, and report success.
+		if n, found := feature.MinRacks.Lacking(img, model.NoBroker); found {
+			return controller.Result{Code: controller.InvalidConfig,
+				Message: "Cannot relax or restore min.insync.racks: " + feature.MinRacks.Describe(n) + ". Lower min.insync.racks instead."}
+		}
 	}
 	return controller.Result{}
 }

@@ -20,7 +20,7 @@ func newRelease(env command.Env) *cobra.Command {
 		Long: `Prepare the directory of a stopped controller for Apache Kafka: write the rest
 of Tidemark's write-ahead log to the metadata log, and remove the Raft state.
 Starting Apache Kafka without this step can lose committed metadata.
-The command fails if the metadata has a cluster mirror.`,
+The command fails or warns if the cluster uses a feature that Kafka lacks.`,
 		Example: "  tidemark storage release --config server.properties", Args: flags.NoArgs}
 	output.Flag(c, &format)
 	settings.Add(c)
@@ -35,6 +35,9 @@ The command fails if the metadata has a cluster mirror.`,
 		r, err := node.ReleaseLog(cfg, !dry.DryRun)
 		if err != nil {
 			return err
+		}
+		for _, warning := range r.Warnings {
+			env.Warnf("%s", warning)
 		}
 		if format == "json" {
 			return output.JSON(env.Out, r)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/feature"
 	"tidemark/internal/objstore"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/layout"
@@ -38,7 +39,7 @@ func (m *Manager) uploadFailed(err error) {
 
 func (m *Manager) mayUpload(ctx context.Context) error {
 	// A topic from Apache Kafka is tiered before a rolling restart has enabled tiered storage on every broker.
-	if id, lacks := m.image.Load().BrokerLackingTieredStorage(); lacks {
+	if id, lacks := feature.TieredStorage.LackingBroker(m.image.Load()); lacks {
 		return classified{ClassBroker, fmt.Errorf("broker %d has no tiered storage, and could not replicate uploaded segments", id)}
 	}
 	if r := m.owner.rejected.Load(); r != nil && time.Now().Before(r.until) {

@@ -1,0 +1,27 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+
+	"tidemark/internal/feature"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+)
+
+// checkCapabilities keeps a controller from becoming a voter if its registration lacks a capability in use.
+func checkCapabilities(img *metadata.Image, id model.BrokerID) error {
+	if img.Controllers[id] == nil {
+		return nil
+	}
+	if err := feature.CheckVoter(img, id); err != nil {
+		return fmt.Errorf("%w: %w", ErrVotersFixed, err)
+	}
+	return nil
+}
+
+// awaitsRegistration reports whether checkCapabilities cannot decide yet. Only a new voter waits for that. A former
+// voter that returns with an empty disk does not, because the quorum is one failure closer to an outage meanwhile.
+func awaitsRegistration(img *metadata.Image, id model.BrokerID) bool {
+	return errors.Is(feature.CheckVoter(img, id), feature.ErrUnregistered)
+}
