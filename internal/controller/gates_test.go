@@ -150,7 +150,7 @@ func TestEachSystemTopicUnderEachRequest(t *testing.T) {
 		{"__consumer_offsets", "compact", ".PPP.... PP PP"},
 		{"__transaction_state", "compact", ".PPP.... PP PP"},
 		{"__share_group_state", "delete", "P.PPPPP. PP PP"},
-		{"__remote_log_metadata", "delete", "........ .. PP"},
+		{"__remote_log_metadata", "delete", "P.PPPPP. .. PP"},
 		{"__other", "delete", "........ .. .."},
 	} {
 		create := func() gated {

@@ -29,7 +29,10 @@ func TestShareStateTopicKeepsItsRecords(t *testing.T) {
 		{topic, ConfigSet, "segment.ms", "86400000", OK},
 		{cluster, ConfigSet, SafetyConfig, "false", OK},
 		{topic, ConfigDelete, CleanupPolicyConfig, "", OK},
+		{topic, ConfigSet, "retention.ms", "2000", OK},
 		{cluster, ConfigSet, SafetyConfig, "true", OK},
+		{topic, ConfigSet, "retention.ms", "1000", PolicyViolation},
+		{topic, ConfigSet, "retention.ms", "3000", OK},
 		{topic, ConfigSet, CleanupPolicyConfig, "delete", OK}, // the repair
 	} {
 		req := &IncrementalAlterConfigs{Resources: []ConfigChange{{Resource: step.resource,

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"slices"
-	"strings"
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -23,7 +22,7 @@ func neededSystemTopic(img *metadata.Image, topic string) (model.SystemTopic, bo
 // may stay, so that it blocks no other change.
 func (d Defaults) CheckSystemTopicConfigs(img *metadata.Image, topic string, next map[string]string) Result {
 	system, ok := model.LookupSystemTopic(topic)
-	if !ok || !system.Internal || img.Topics.ByName[topic] == nil || SafetySuspended(img) {
+	if !ok || img.Topics.ByName[topic] == nil || SafetySuspended(img) {
 		return Result{}
 	}
 	mustKeep := func(config, remover string) Result {
@@ -44,7 +43,7 @@ func (d Defaults) CheckSystemTopicConfigs(img *metadata.Image, topic string, nex
 	// These overrides must stay, because the topic could otherwise inherit any later default.
 	now := img.TopicConfig(topic)
 	for _, name := range []string{"retention.ms", "retention.bytes"} {
-		if next[name] != now[name] && !strings.HasPrefix(strings.TrimSpace(next[name]), "-") {
+		if next[name] != now[name] && !retainsAsMuch(now[name], next[name]) {
 			return mustKeep(name+"=-1", "retention")
 		}
 	}
@@ -52,4 +51,16 @@ func (d Defaults) CheckSystemTopicConfigs(img *metadata.Image, topic string, nex
 		return mustKeep("cleanup.policy=delete", "compaction")
 	}
 	return Result{}
+}
+
+// retainsAsMuch reports whether a retention override is unlimited, or raises a limit. A broker setting can give
+// __remote_log_metadata a limit when it is created.
+func retainsAsMuch(now, next string) bool {
+	limit, set := parse(next)
+	if !set {
+		return false
+	}
+	previous, wasSet := parse(now)
+	raised := wasSet && previous >= 0 && limit >= previous
+	return limit < 0 || raised
 }

@@ -46,7 +46,7 @@ func (c *Creator) CreateAsync(names []string) {
 	var todo []peer.NewTopic
 	for _, n := range names {
 		topic, internal := c.internal[n]
-		if !internal && model.IsInternalTopic(n) { // it must never get the defaults of ordinary topics
+		if !internal && model.HoldsClusterState(n) { // it must never get the defaults of ordinary topics
 			continue
 		}
 		if !internal {

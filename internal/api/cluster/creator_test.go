@@ -32,7 +32,7 @@ func TestCreator(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			to := &slowController{}
 			c := NewCreator(to, tt.others, offsets)
-			names := []string{"a", "__transaction_state", "__share_group_state", offsets.Name}
+			names := []string{"a", "__transaction_state", "__share_group_state", "__remote_log_metadata", offsets.Name}
 			for range 3 {
 				c.CreateAsync(names)
 				synctest.Wait()
