@@ -185,7 +185,7 @@ func TestEachStateConfigUnderEachRequest(t *testing.T) {
 		{"", mirror.ConfigPrefix + "m.acls.0", "ww.. w.w."},
 		{"t", mirror.TopicConfig, "PP.. P.P."},
 		{"t", mirror.PartitionConfig(0), "PP.. P.P."},
-		{"t", metadata.RecoveryConfig, "CPCP C.C."},
+		{"t", metadata.RecoveryConfig, "PPPP P.P."},
 		{"", "unknown", "wwww w.w."},
 	} {
 		r := placement.Resource

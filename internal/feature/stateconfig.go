@@ -85,6 +85,9 @@ var stateConfigs = []StateConfig{
 	{Resource: onBrokers, Name: mirror.ConfigPrefix, ClientWrites: true, NeedsAlter: true, Visibility: NameOnly, Journaled: true},
 	{Resource: onTopic, Name: mirror.TopicConfig, Journaled: true, Hint: mirrorHint},
 	{Resource: onTopic, Name: mirror.PartitionConfigPrefix, Hint: mirrorHint}, // a failover would fill the journal
+
+	{Resource: onTopic, Name: metadata.RecoveryConfig, Journaled: true,
+		Hint: "To finish the topic's recovery from tiered storage, run tidemark tiered recover again."},
 }
 
 // LookupState returns the row of a config that holds state. For an ordinary config it returns the zero value and false.
