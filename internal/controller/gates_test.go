@@ -193,7 +193,8 @@ func TestEachStateConfigUnderEachRequest(t *testing.T) {
 			r = topicResource(c.topic)
 		}
 		replace := func(g gated, configs ...ConfigEntry) Result {
-			return g.decide(&AlterConfigs{Resources: []ConfigReplace{{Resource: r, Configs: configs}}}).(*AlterConfigsResponse).Resources[0]
+			req := &AlterConfigs{Resources: []ConfigReplace{{Resource: r, Configs: configs}}}
+			return g.decide(req).(*AlterConfigsResponse).Resources[0]
 		}
 		got := ""
 		for _, stored := range []bool{true, false} {

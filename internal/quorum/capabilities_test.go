@@ -14,12 +14,14 @@ func TestNewVoterNeedsTheCapabilitiesInUse(t *testing.T) {
 	growing(t, 2, func(c *cluster) {
 		c.start(1, 2)
 		c.commit(&metadata.ConfigRecord{Type: metadata.BrokerResource, Name: featuretest.Config, Value: new("true")})
-		if err := c.change(addVoter, c.request(2)); !errors.Is(err, ErrChangeTimedOut) || !strings.Contains(err.Error(), "not registered") {
+		err := c.change(addVoter, c.request(2))
+		if !errors.Is(err, ErrChangeTimedOut) || !strings.Contains(err.Error(), "not registered") {
 			t.Fatalf("an unregistered controller: %v", err)
 		}
 		features := []metadata.FeatureRange{{Name: metadata.QuorumCapability, Max: 1}}
 		c.commit(&metadata.RegisterControllerRecord{ControllerID: 2, Features: features})
-		if err := c.change(addVoter, c.request(2)); !errors.Is(err, ErrVotersFixed) || !strings.Contains(err.Error(), "teleportation") {
+		err = c.change(addVoter, c.request(2))
+		if !errors.Is(err, ErrVotersFixed) || !strings.Contains(err.Error(), "teleportation") {
 			t.Fatalf("an older controller: %v", err)
 		}
 		features = append(features, metadata.FeatureRange{Name: featuretest.Name, Max: 1})
