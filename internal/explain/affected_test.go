@@ -58,7 +58,7 @@ func TestNoCodeAffectsClientsUnderAllIsWell(t *testing.T) {
 func TestQuotaIsTheHeadline(t *testing.T) {
 	e := observedCluster()
 	e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", DelayMs: 180, Share: 0.64, Text: "app is throttled"}}
-	if a := Explain(e, Scope{}); a.Healthy || a.Sentence != "app is throttled; it waits for the quota 64% of the time." {
+	if a := explained(t, e, Scope{}); a.Healthy || a.Sentence != "app is throttled; it waits for the quota 64% of the time." {
 		t.Errorf("%+v", a)
 	}
 }
@@ -77,7 +77,7 @@ func TestOnlyASubstantialThrottleIsTheHeadline(t *testing.T) {
 	} {
 		e := observedCluster()
 		e.Nodes[1].ThrottledClients, e.Nodes[2].ThrottledClients = []throttle{c.one}, []throttle{c.two}
-		a := Explain(e, Scope{})
+		a := explained(t, e, Scope{})
 		if len(a.Findings) != 1 || a.Healthy != c.healthy || strings.HasPrefix(a.Sentence, "All is well") != c.healthy {
 			t.Errorf("%s: %+v", name, a)
 		}
@@ -89,7 +89,7 @@ func TestAdviceHasNoMeasurement(t *testing.T) {
 	remedies := func(n int) (out []string) {
 		e := observedCluster()
 		e.Nodes[3].ConnectionLimits = []report.ConnectionLimit{{Side: "clients", Open: n, Address: fmt.Sprint("10.0.0.", n), OfAddress: n}}
-		for _, f := range Explain(e, Scope{}).Findings {
+		for _, f := range explained(t, e, Scope{}).Findings {
 			out = append(out, f.Advice, f.Command)
 		}
 		return append(out, progress{rate: float64(n), ingest: 100, partitions: 100}.advise(map[string]any{}))
@@ -108,7 +108,7 @@ func TestDeadMemberIsNotBlamedForPolling(t *testing.T) {
 		e := observedCluster()
 		e.Nodes[1].Blocked = []report.BlockedRebalance{{Group: "g", Client: "c at h", Seconds: 20, SecondsLeft: 280,
 			SilentSeconds: c.silent, SessionSeconds: c.session}}
-		f := Explain(e, Scope{}).Findings[0]
+		f := explained(t, e, Scope{}).Findings[0]
 		if strings.Contains(f.Advice, "not calling poll") != c.polling || *f.ETASeconds != c.eta ||
 			strings.Contains(f.Sentence, "no heartbeat for 25s") != (c.silent == 25) {
 			t.Errorf("%+v: %s %s %v", c, f.Sentence, f.Advice, *f.ETASeconds)

@@ -171,7 +171,7 @@ func TestSuspects(t *testing.T) {
 		c.fault(e)
 		c.change.At = e.At.Add(-c.ago)
 		e.Others = []Change{c.change}
-		f := Explain(e, Scope{}).Findings[0]
+		f := explained(t, e, Scope{}).Findings[0]
 		if !strings.Contains(f.Sentence, c.want) || (f.Evidence["suspect"] == nil) != (c.want == "") {
 			t.Errorf("want %q: %s", c.want, f.Sentence)
 		}

@@ -59,7 +59,7 @@ func TestRetriesBelongToTheirCause(t *testing.T) {
 		e := observedCluster()
 		busy(report.ClientRates{Metadata: 300}, 1)(e)
 		fault(e)
-		a := Explain(e, Scope{})
+		a := explained(t, e, Scope{})
 		if rate, _ := a.Findings[0].Evidence["clientRate"].(string); len(a.Findings) != 1 || a.Findings[0].Code != code ||
 			!strings.Contains(rate, "app at 10.0.0.9 (User:alice) sends 300 Metadata") {
 			t.Errorf("%+v", a.Findings)

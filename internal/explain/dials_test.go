@@ -45,12 +45,13 @@ func TestDials(t *testing.T) {
 		if c.fault != nil {
 			c.fault(e)
 		}
-		a := Explain(e, Scope{})
+		a := explained(t, e, Scope{})
 		var dials []Dial
 		for _, address := range a.Advertised {
 			dials = append(dials, Dial{address, c.failures[address.Address]})
 		}
 		a.AddDials(dials, DialOrigin{AsClient: !c.viaAdmin})
+		checkPinned(t, a)
 		var got []string
 		text := fmt.Sprint(a.Sentence, a.Unknown)
 		for _, f := range a.Findings {
@@ -88,7 +89,7 @@ func TestDialsThroughAPortForward(t *testing.T) {
 	for _, n := range e.Nodes {
 		n.ListenersInUse = []string{"CLIENT"}
 	}
-	a := Explain(e, Scope{})
+	a := explained(t, e, Scope{})
 	var dials []Dial
 	for _, at := range a.Advertised {
 		if at.Listener == "CLIENT" {

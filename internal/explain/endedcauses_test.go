@@ -75,7 +75,7 @@ func TestBlockedFilesAfterFailover(t *testing.T) {
 		}
 		n := e.Nodes[3]
 		n.Short, n.Shortage, n.Disks[0].StalledSince = "open /d/x: no space left on device", model.Shortage("inodes"), start
-		f := Explain(e, Scope{}).Findings[0]
+		f := explained(t, e, Scope{}).Findings[0]
 		if f.Code != CodeFilesWait || f.AffectsClients != leads || (f.Severity == Critical) != leads {
 			t.Errorf("leads=%t: %+v", leads, f)
 		}

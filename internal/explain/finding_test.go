@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/model"
 )
 
-var start = time.Unix(1000, 0)
+var start = time.Unix(1000, 0).UTC()
 
 // cluster is three brokers in service and topics with a partition for each replica list;
 // all replicas are in sync, the first one leads.
@@ -391,7 +391,7 @@ func TestExplain(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			e := cluster(c.topics)
 			c.fault(e)
-			a := Explain(e, Scope{})
+			a := explained(t, e, Scope{})
 			checkHeadline(t, a)
 			if got := lines(a.Findings); got != c.want {
 				t.Errorf("got  %s\nwant %s", got, c.want)
@@ -408,10 +408,10 @@ func TestExplain(t *testing.T) {
 func TestFullDiskOfATopic(t *testing.T) {
 	e := cluster(map[string][][]model.BrokerID{"t": {{1, 2}}, "u": {{1, 3}}})
 	e.Nodes[2].Dirs = []report.Dir{{Path: "/d", Online: true, Full: true}}
-	if a := Explain(e, Scope{Topic: "t"}); len(a.Findings) != 1 || a.Findings[0].Code != CodeDiskFull {
+	if a := explained(t, e, Scope{Topic: "t"}); len(a.Findings) != 1 || a.Findings[0].Code != CodeDiskFull {
 		t.Errorf("%+v", a)
 	}
-	if a := Explain(e, Scope{Topic: "u"}); len(a.Findings) != 0 {
+	if a := explained(t, e, Scope{Topic: "u"}); len(a.Findings) != 0 {
 		t.Errorf("%+v", a)
 	}
 }
@@ -427,7 +427,7 @@ func TestCausesHaveWords(t *testing.T) {
 		e := cluster(threeByThree)
 		part(e, "t", 0).ISR = []model.BrokerID{1, 2}
 		e.lags("t", 0, report.Follower{Broker: 3, Causes: []replicastate.Cause{c}, Lag: 10})
-		f := Explain(e, Scope{}).Findings[0]
+		f := explained(t, e, Scope{}).Findings[0]
 		if strings.Contains(f.Sentence, "are out of sync") || f.Advice == "" {
 			t.Errorf("%s: %s %s", c, f.Sentence, f.Advice)
 		}
@@ -446,12 +446,12 @@ func moving(e *Evidence, c report.Copy) {
 func TestMoveInNumbers(t *testing.T) {
 	e := cluster(map[string][][]model.BrokerID{"t": {{1, 2, 3}}})
 	moving(e, report.Copy{To: 3, Partitions: 1, Bytes: 1000, Gained: 1000, Seconds: 10, Written: 50})
-	if f := Explain(e, Scope{}).Findings[0]; f.ETASeconds == nil || *f.ETASeconds != 10 || f.Evidence["bytesPerSecond"] != int64(150) {
+	if f := explained(t, e, Scope{}).Findings[0]; f.ETASeconds == nil || *f.ETASeconds != 10 || f.Evidence["bytesPerSecond"] != int64(150) {
 		t.Errorf("%+v", f)
 	}
 	e = cluster(map[string][][]model.BrokerID{"t": {{1, 2, 3}}})
 	moving(e, report.Copy{To: 3, Partitions: 4, Bytes: 1000, Gained: -1000, Seconds: 10, Written: 400}) // 300 of 400 arrive
-	if f := Explain(e, Scope{}).Findings[0]; !f.Never || f.Evidence["partitionsAtATime"] != 3 {
+	if f := explained(t, e, Scope{}).Findings[0]; !f.Never || f.Evidence["partitionsAtATime"] != 3 {
 		t.Errorf("%+v", f)
 	}
 }
@@ -468,7 +468,7 @@ func TestChangeBeside(t *testing.T) {
 	change(5, "topic t", "retention.ms")
 	e.lags("t", 0, report.Follower{Broker: 3, Causes: []replicastate.Cause{replicastate.CauseAppendFailed}, Lag: 10})
 	want := "segment.bytes of topic t from the default to 9 at 1970-01-01T00:09:40Z"
-	if f := Explain(e, Scope{}).Findings[0]; f.Evidence["changed"] != want {
+	if f := explained(t, e, Scope{}).Findings[0]; f.Evidence["changed"] != want {
 		t.Errorf("%+v, want %s", f.Evidence, want)
 	}
 }
@@ -506,7 +506,7 @@ func TestScope(t *testing.T) {
 			}
 			continue
 		}
-		if a := Explain(e, c.scope); len(a.Findings) != c.findings || c.wrong != "" {
+		if a := explained(t, e, c.scope); len(a.Findings) != c.findings || c.wrong != "" {
 			t.Errorf("%+v: %s, want %d and %q", c.scope, lines(a.Findings), c.findings, c.wrong)
 		}
 	}

@@ -165,7 +165,7 @@ func TestLostAndLateRecordsAffectClients(t *testing.T) {
 		"retention":   {func(e *Evidence) { e.Nodes[1].Missed = []report.Missed{{At: e.At, Topic: "t", LogStart: 5}} }, true},
 	} {
 		e := observedCluster()
-		if c.fault(e); Explain(e, Scope{}).Findings[0].AffectsClients != c.want {
+		if c.fault(e); explained(t, e, Scope{}).Findings[0].AffectsClients != c.want {
 			t.Errorf("%s: want %t", name, c.want)
 		}
 	}
@@ -186,12 +186,12 @@ func TestUnavailableNodeKeepsTheFailedStep(t *testing.T) {
 			delete(e.Image.Brokers, 3)
 		}
 		found := false
-		for _, f := range Explain(e, Scope{}).Findings {
+		for _, f := range explained(t, e, Scope{}).Findings {
 			found = found || f.Code == c.code && f.Evidence["step"] == c.step && f.Evidence["errno"] == c.errno &&
 				strings.Contains(f.Advice, c.says)
 		}
 		if !found {
-			t.Errorf("%+v: %s", c, lines(Explain(e, Scope{}).Findings))
+			t.Errorf("%+v: %s", c, lines(explained(t, e, Scope{}).Findings))
 		}
 	}
 }

@@ -16,7 +16,7 @@ func TestResolvedAddress(t *testing.T) {
 		e := observedCluster()
 		e.link(1, 3, "", func(l *report.Link) { l.Resolved = []string{"10.0.0.3"} })
 		e.link(2, 3, "", func(l *report.Link) { failsAt(report.StepConnect, "ETIMEDOUT", 5000)(l); l.Resolved = []string{ip} })
-		f := Explain(e, Scope{}).Findings[0]
+		f := explained(t, e, Scope{}).Findings[0]
 		if !strings.HasPrefix(f.Advice, advice) || f.Evidence["resolved"] != "node 2 resolves h3 to "+ip {
 			t.Errorf("%s: %+v", ip, f)
 		}

@@ -19,7 +19,7 @@ func TestMinRacksFindings(t *testing.T) {
 	e.Image.Configs[metadata.Resource{Type: metadata.BrokerResource}] = map[string]string{metadata.MinRacksConfig: "2"}
 	want := func(code Code, text string) {
 		t.Helper()
-		all := Explain(e, Scope{}).Findings
+		all := explained(t, e, Scope{}).Findings
 		found := slices.ContainsFunc(all, func(f Finding) bool { return f.Code == code && strings.Contains(f.Sentence+f.Command, text) })
 		if found != (text != "") {
 			t.Errorf("%s with %q:\n%s", code, text, lines(all))

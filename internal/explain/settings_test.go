@@ -32,7 +32,7 @@ func TestIdleThrottleIsRemoved(t *testing.T) {
 		for _, name := range c.names {
 			e.Image.Configs[metadata.Resource{Type: c.kind, Name: name}] = map[string]string{c.set: "10"}
 		}
-		if f := Explain(e, Scope{}).Findings[0]; f.Code != CodeThrottleIdle || f.Command != c.want {
+		if f := explained(t, e, Scope{}).Findings[0]; f.Code != CodeThrottleIdle || f.Command != c.want {
 			t.Errorf("%v: %s\n got %s\nwant %s", c.names, f.Code, f.Command, c.want)
 		}
 	}
@@ -45,7 +45,7 @@ func TestWhenLeadershipsGoBack(t *testing.T) {
 		e := cluster(threeByThree)
 		part(e, "t", 1).Leader, part(e, "t", 2).Leader = 1, 1
 		e.Nodes[1].RebalanceSeconds, e.Nodes[2].RebalanceSeconds = seconds, 7
-		if f := Explain(e, Scope{}).Findings[0]; f.Code != CodeLeadersUneven || !strings.Contains(f.Advice, want) {
+		if f := explained(t, e, Scope{}).Findings[0]; f.Code != CodeLeadersUneven || !strings.Contains(f.Advice, want) {
 			t.Errorf("%d: %s %s", seconds, f.Code, f.Advice)
 		}
 	}
@@ -58,7 +58,7 @@ func TestUncleanSinceTheFirst(t *testing.T) {
 		e.Nodes[model.BrokerID(partition+1)].Events = []report.NodeEvent{
 			{At: start.Add(-ago), Kind: "unclean-election", Topic: "t", Partition: int32(partition)}}
 	}
-	f := Explain(e, Scope{}).Findings[0]
+	f := explained(t, e, Scope{}).Findings[0]
 	if f.Code != CodeUncleanElection || f.Since == nil || !f.Since.Equal(start.Add(-3*time.Minute)) {
 		t.Errorf("%s since %v", f.Code, f.Since)
 	}

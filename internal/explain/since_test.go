@@ -41,7 +41,7 @@ func TestSince(t *testing.T) {
 	} {
 		e := cluster(threeByThree)
 		c.fault(e)
-		f := Explain(e, Scope{}).Findings[0]
+		f := explained(t, e, Scope{}).Findings[0]
 		var got time.Time
 		if f.Since != nil {
 			got = *f.Since

@@ -108,7 +108,7 @@ func runCases(t *testing.T, cases []diagnosisCase) {
 		t.Run(c.name, func(t *testing.T) {
 			e := observedCluster()
 			c.fault(e)
-			a := Explain(e, Scope{})
+			a := explained(t, e, Scope{})
 			var got []string
 			for _, f := range a.Findings {
 				got = append(got, fmt.Sprintf("%s %s %s %s", f.Code, f.Culprit.Kind, f.Culprit.ID, f.Severity))
@@ -145,7 +145,7 @@ func TestHealthyOnlyIfObserved(t *testing.T) {
 	} {
 		e := observedCluster()
 		c.change(e)
-		if a := Explain(e, Scope{}); !strings.HasPrefix(a.Sentence, c.want) || a.Healthy != (name == "observed") || len(a.Findings) > 0 {
+		if a := explained(t, e, Scope{}); !strings.HasPrefix(a.Sentence, c.want) || a.Healthy != (name == "observed") || len(a.Findings) > 0 {
 			t.Errorf("%s: %+v", name, a)
 		}
 	}
@@ -155,7 +155,7 @@ func TestBlockedClientsAreTheHeadline(t *testing.T) {
 	e := observedCluster()
 	e.Nodes[2].Configs["message.max.bytes"] = "1000"
 	e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", DelayMs: 130_000, Text: "app is throttled"}}
-	if a := Explain(e, Scope{}); a.Healthy || a.Sentence != "app is throttled." {
+	if a := explained(t, e, Scope{}); a.Healthy || a.Sentence != "app is throttled." {
 		t.Errorf("%+v", a)
 	}
 }
@@ -408,7 +408,7 @@ func TestConfigValuesCanBeHidden(t *testing.T) {
 	e := observedCluster()
 	e.Nodes[2].Configs["message.max.bytes"], e.HideConfigValues = "4242", true
 	e.fails(2, "Produce", "MESSAGE_TOO_LARGE", "t", 0).Message = "larger than 4242"
-	a := Explain(e, Scope{})
+	a := explained(t, e, Scope{})
 	if text := fmt.Sprintf("%+v", a); len(a.Findings) != 1 || strings.Contains(text, "4242") || strings.Contains(text, "1048588") {
 		t.Error(text)
 	}

@@ -45,13 +45,13 @@ func TestTransactionFindings(t *testing.T) {
 				2: {Coordinates: c.coordinates, Facts: []report.TxnFacts{c.facts, c.facts}}}
 		})
 		var lines []string
-		for _, f := range Explain(e, Scope{}).Findings {
+		for _, f := range explained(t, e, Scope{}).Findings {
 			lines = append(lines, fmt.Sprintf("%s %s %s $ %s", f.Code, f.Severity, f.Sentence, f.Command))
 		}
 		if got := strings.Join(lines, "\n"); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
 		}
-		if other := Explain(e, Scope{Topic: metadata.TransactionStateTopic}).Findings; len(other) > 0 {
+		if other := explained(t, e, Scope{Topic: metadata.TransactionStateTopic}).Findings; len(other) > 0 {
 			t.Errorf("%s: reported for another topic: %v", c.name, other)
 		}
 	}

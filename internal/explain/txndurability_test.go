@@ -39,7 +39,7 @@ func TestTransactionFlushing(t *testing.T) {
 		for _, n := range e.Nodes {
 			n.Configs = map[string]string{brokerFlushMessages: c.brokers}
 		}
-		got := Explain(e, Scope{}).Findings
+		got := explained(t, e, Scope{}).Findings
 		if c.want == "" && len(got) > 0 || c.want != "" &&
 			(len(got) != 1 || !strings.Contains(got[0].Sentence, c.want) || got[0].Severity != Note || !got[0].Risk) {
 			t.Errorf("%s: %+v", c.name, got)
@@ -54,12 +54,12 @@ func TestPartialCommitFinding(t *testing.T) {
 		known := orphan
 		known.ID, known.ProducerID = "pay", 7
 		e.Nodes[1].PartialCommits, e.Nodes[2].PartialCommits = []report.PartialCommit{orphan, known}, []report.PartialCommit{orphan}
-		got := Explain(e, Scope{Topic: "t"}).Findings
+		got := explained(t, e, Scope{Topic: "t"}).Findings
 		if len(got) != len(want) || len(got) > 0 && (got[0].Severity != want[0] ||
 			!strings.HasPrefix(got[0].Sentence, "2 transactions") || !strings.HasSuffix(got[0].Sentence, ": pay, producer 9.")) {
 			t.Errorf("after %v: %+v", age, got)
 		}
-		if other := Explain(e, Scope{Topic: "other"}).Findings; len(other) > 0 {
+		if other := explained(t, e, Scope{Topic: "other"}).Findings; len(other) > 0 {
 			t.Errorf("reported for another topic: %v", other)
 		}
 	}
