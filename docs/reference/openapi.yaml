@@ -1077,6 +1077,8 @@ components:
           type: string
         group:
           type: string
+        host:
+          type: string
         seconds:
           type: number
         secondsLeft:
@@ -1085,6 +1087,21 @@ components:
           type: number
         silentSeconds:
           type: number
+      type: object
+    explain.Cause:
+      properties:
+        errno:
+          type: string
+        kind:
+          type: string
+        operation:
+          type: string
+        timestampMs:
+          type: integer
+        topic:
+          type: string
+        user:
+          type: string
       type: object
     explain.Certificate:
       properties:
@@ -1257,6 +1274,8 @@ components:
       type: object
     explain.Dir:
       properties:
+        cause:
+          $ref: '#/components/schemas/explain.Cause'
         disk:
           type: integer
         free:
@@ -1324,6 +1343,8 @@ components:
           type: integer
         agoSeconds:
           type: number
+        cause:
+          $ref: '#/components/schemas/explain.Cause'
         clientId:
           type: string
         count:
@@ -1350,6 +1371,8 @@ components:
         at:
           format: date-time
           type: string
+        cause:
+          $ref: '#/components/schemas/explain.Cause'
         epoch:
           type: integer
         node:
@@ -1359,6 +1382,8 @@ components:
       type: object
     explain.FailedReplica:
       properties:
+        cause:
+          $ref: '#/components/schemas/explain.Cause'
         online:
           type: boolean
         partition:
@@ -1370,6 +1395,10 @@ components:
       type: object
     explain.Finding:
       properties:
+        about:
+          anyOf:
+            - $ref: '#/components/schemas/explain.Subject'
+            - type: "null"
         advice:
           type: string
         affectsClients:
@@ -1409,6 +1438,8 @@ components:
       properties:
         broker:
           type: integer
+        cause:
+          $ref: '#/components/schemas/explain.Cause'
         causes:
           items:
             type: string
@@ -1468,6 +1499,8 @@ components:
       properties:
         address:
           type: string
+        cause:
+          $ref: '#/components/schemas/explain.Cause'
         contact:
           type: string
         delayed:
@@ -1950,6 +1983,8 @@ components:
           type:
             - array
             - "null"
+        notReadyCause:
+          $ref: '#/components/schemas/explain.Cause'
         openTransactions:
           items:
             $ref: '#/components/schemas/explain.OpenTxn'
@@ -2000,6 +2035,8 @@ components:
           $ref: '#/components/schemas/explain.Shares'
         short:
           type: string
+        shortCause:
+          $ref: '#/components/schemas/explain.Cause'
         shortSince:
           format: date-time
           type: string
@@ -2045,6 +2082,12 @@ components:
           anyOf:
             - $ref: '#/components/schemas/explain.Tier'
             - type: "null"
+        tlsReloadCauses:
+          additionalProperties:
+            $ref: '#/components/schemas/explain.Cause'
+          type:
+            - object
+            - "null"
         tlsReloadErrors:
           additionalProperties:
             type: string
@@ -2081,6 +2124,8 @@ components:
           type: integer
         brokerEpoch:
           type: integer
+        cause:
+          $ref: '#/components/schemas/explain.Cause'
         detail:
           type: string
         kind:
@@ -2255,6 +2300,8 @@ components:
           type: integer
         group:
           type: string
+        host:
+          type: string
         member:
           type: string
         periodSeconds:
@@ -2274,6 +2321,8 @@ components:
       properties:
         agoSeconds:
           type: number
+        cause:
+          $ref: '#/components/schemas/explain.Cause'
         error:
           type: string
         failedStep:
@@ -2349,6 +2398,8 @@ components:
         headDeliveryCount:
           type: integer
         headState:
+          type: string
+        host:
           type: string
         idleSeconds:
           type: number
@@ -2463,6 +2514,8 @@ components:
           type: number
         group:
           type: string
+        host:
+          type: string
         lag:
           type: integer
         offset:
@@ -2501,9 +2554,30 @@ components:
         requests:
           type: integer
       type: object
+    explain.Subject:
+      properties:
+        clientId:
+          type: string
+        listener:
+          type: string
+        nodes:
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
+        partitions:
+          type: integer
+        setting:
+          type: string
+        user:
+          type: string
+      type: object
     explain.ThrottledClient:
       properties:
         client:
+          type: string
+        clientId:
           type: string
         delayMs:
           type: integer
@@ -2512,6 +2586,8 @@ components:
         share:
           type: number
         text:
+          type: string
+        user:
           type: string
       type: object
     explain.Tier:

@@ -4,22 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
-
-// isLoopback reports whether a host:port address refers to the host of the client that uses it.
-func isLoopback(address string) bool {
-	for _, prefix := range []string{"localhost:", "localhost.localdomain:", "127.", "[::1]:", "0.0.0.0:"} {
-		if strings.HasPrefix(strings.ToLower(address), prefix) {
-			return true
-		}
-	}
-	return false
-}
 
 // interBrokerAddress is "" for a node that is not a broker. Brokers register that listener first.
 func (q *inquiry) interBrokerAddress(id model.BrokerID) string {
@@ -39,17 +28,19 @@ func checkSharedAddresses(q *inquiry) {
 	for _, id := range q.activeBrokers() {
 		for _, e := range q.Image.Brokers[id].Endpoints {
 			a := address{e.Name, e.Address()}
-			if owners[a] = append(owners[a], id); len(owners[a]) == 2 {
+			owners[a] = append(owners[a], id)
+			if len(owners[a]) == 2 {
 				order = append(order, a)
 			}
 		}
 	}
 	for _, a := range order {
 		ids := owners[a]
-		f := Finding{Code: CodeAdvertisedAddress, Severity: Critical, Culprit: Culprit{OfSetting, "advertised.listeners"}, Never: true,
+		f := draft{Code: CodeAdvertisedAddress, Severity: Critical, Culprit: named(OfSetting, "advertised.listeners"), Never: true,
 			Sentence: fmt.Sprintf("The address %s on listener %s is advertised by %s, so requests reach the wrong broker", a.at,
 				a.listener, nodeList("broker", ids)),
-			Evidence: map[string]any{"listener": a.listener, "address": a.at},
+			About:    Subject{Listener: a.listener},
+			Evidence: map[string]any{"address": a.at},
 			Advice:   "Give each broker its own address in advertised.listeners, and restart the ones that you change."}
 		wrong := slices.DeleteFunc(slices.Clone(ids), func(id model.BrokerID) bool { return !q.leadsElsewhere(id, a.listener, a.at) })
 		if len(wrong) == 1 {
@@ -121,34 +112,39 @@ func checkClientAddresses(q *inquiry) {
 		if slices.Contains(q.badListeners, name) {
 			continue
 		}
-		var wrong []Finding
+		var wrong []draft
 		for _, id := range ids {
 			e, _ := q.Image.Endpoint(id, name)
 			if why := q.addressFault(id, e, ids); why != "" && !q.located[id] && q.nodeInScope(id) {
-				wrong = append(wrong, Finding{Code: CodeAdvertisedAddress, Severity: Warning, Culprit: brokerCulprit(id), Never: true,
+				f := draft{Code: CodeAdvertisedAddress, Severity: Warning, Culprit: brokerCulprit(id), Never: true,
 					Sentence: fmt.Sprintf("Broker %s advertises %s on listener %s, %s", q.brokerLabel(id), e.Address(), name, why),
-					Evidence: map[string]any{"listener": name, "address": e.Address()}, Advice: advertisedAdvice})
-				if q.addAddressStep(&wrong[len(wrong)-1], id, e); q.leaderCount(id) > 0 {
-					wrong[len(wrong)-1].Severity = Critical
+					About:    Subject{Listener: name},
+					Evidence: map[string]any{"address": e.Address()}}
+				q.addAddressStep(&f, id, e)
+				if q.leaderCount(id) > 0 {
+					f.Severity = Critical
 				}
+				wrong = append(wrong, f)
 			}
 		}
-		if sortFindings(wrong); len(wrong) > 1 && len(wrong) == len(ids) { // one mistake, repeated on every broker
+		sortFindings(wrong)
+		advice := advertisedAdvice
+		if len(wrong) > 1 && len(wrong) == len(ids) { // one mistake, repeated on every broker
 			wrong = wrong[:1]
-			wrong[0].Culprit = Culprit{OfSetting, "advertised.listeners"}
-			wrong[0].Advice = strings.Replace(wrong[0].Advice, advertisedAdvice,
-				"On every broker, set advertised.listeners to an address at which clients reach it, and restart it.", 1)
+			wrong[0].Culprit = named(OfSetting, "advertised.listeners")
+			advice = "On every broker, set advertised.listeners to an address at which clients reach it, and restart it."
 		}
 		for _, f := range wrong {
+			f.Advice += advice
 			q.add(f, nil)
 		}
 		if lacking := slices.DeleteFunc(slices.Clone(active), func(id model.BrokerID) bool {
 			return slices.Contains(ids, id) || len(q.Image.Brokers[id].Endpoints) == 0
 		}); len(lacking) > 0 && q.wholeCluster() && !q.Foreign {
-			q.add(Finding{Code: CodeConfigMismatch, Severity: Note, Risk: true, Culprit: Culprit{OfSetting, "listeners"}, Never: true,
+			q.add(draft{Code: CodeConfigMismatch, Severity: Note, Risk: true, Culprit: named(OfSetting, "listeners"), Never: true,
 				Sentence: fmt.Sprintf("Listener %s is missing on %s, so a client of it would not reach the partitions there", name,
 					nodeList("broker", lacking)),
-				Evidence: map[string]any{"listener": name}, Advice: "Configure the same listener names on every broker."}, nil)
+				About: Subject{Listener: name}, Advice: "Configure the same listener names on every broker."}, nil)
 		}
 	}
 }
@@ -203,7 +199,7 @@ func (q *inquiry) isInconclusive(id model.BrokerID, p report.Advertised) bool {
 }
 
 // addAddressStep keeps the step at which an advertised address fails. The setting may be right, and DNS or a firewall wrong.
-func (q *inquiry) addAddressStep(f *Finding, id model.BrokerID, e metadata.Endpoint) {
+func (q *inquiry) addAddressStep(f *draft, id model.BrokerID, e metadata.Endpoint) {
 	probe, check := q.ownProbe(id, e.Name), ""
 	if unresolved, _ := q.unresolvedBy(id, e.Name); len(unresolved) > 0 && !probe.Other {
 		probe.Step, probe.Errno = report.StepResolve, "NXDOMAIN"
@@ -220,8 +216,8 @@ func (q *inquiry) addAddressStep(f *Finding, id model.BrokerID, e metadata.Endpo
 	default:
 		return
 	}
-	f.Evidence["step"], f.Evidence["errno"] = probe.Step, probe.Errno
-	f.Advice = check + " The address itself may also be wrong. " + f.Advice
+	f.failedAt(probe.Step, probe.Errno)
+	f.Advice = check + " The address itself may also be wrong. "
 }
 
 // servedElsewhere reports whether a host that only bootstraps from one broker may be working with another.
@@ -238,17 +234,22 @@ func checkRegistrations(q *inquiry) {
 	if !q.wholeCluster() && q.scope.Broker == nil {
 		return
 	}
-	seen := map[string]bool{}
+	type process struct {
+		rejection, host, clientID string
+		id                        model.BrokerID
+	}
+	seen := map[process]bool{}
 	for _, e := range q.clientErrors {
-		var id model.BrokerID
-		var incarnation string
-		_, _ = fmt.Sscan(e.Resource, &id, &incarnation) // empty unless the request is a registration
-		f := Finding{Code: CodeRegistrationRejected, Severity: Warning, Never: true, Culprit: Culprit{OfHost, e.Host},
-			Evidence: map[string]any{"error": e.Error, "attempts": e.Count, "host": e.Host}}
+		id, incarnation := registrantOf(e)
+		who := process{rejection: e.Error, host: e.Host, id: id}
+		f := draft{Code: CodeRegistrationRejected, Severity: Warning, Never: true, Culprit: named(OfHost, e.Host),
+			Failure:  failureFacts{KafkaError: e.Error},
+			Evidence: map[string]any{"attempts": e.Count, "host": e.Host}}
 		switch b := q.Image.Brokers[id]; {
 		case e.Ago > recentSeconds:
 			continue
 		case e.Error == "INCONSISTENT_CLUSTER_ID":
+			who.id, who.clientID = model.NoBroker, e.ClientID // its other requests fail too, and have no node ID
 			f.Sentence = fmt.Sprintf("A node at %s (client %s) belongs to a different cluster ID and cannot join", e.Host, e.ClientID)
 			f.Advice = "Check its controller addresses. If it belongs here, format empty log directories for it with this cluster's ID:"
 			f.Command = "tidemark cluster id " + q.bootstrap()
@@ -262,24 +263,25 @@ func checkRegistrations(q *inquiry) {
 			f.Sentence = fmt.Sprintf("Two processes use node.id=%d: the one at %s is running, and another at %s (%s) keeps "+
 				"trying to register",
 				id, q.interBrokerAddress(id), e.Host, e.Message)
-			f.Culprit = Culprit{OfSetting, "node.id"}
+			f.Culprit = named(OfSetting, "node.id")
 			f.Advice = "Give the second process its own node.id and empty log directories, or stop it."
 		default:
 			f.Sentence = fmt.Sprintf("The controller rejects the registration of broker %d at %s with %s", id, e.Host, e.Error)
 			f.Culprit = brokerCulprit(id)
 			f.Advice = "The active controller's log has the reason. Check the broker's release, broker.rack and log directories."
-			if e.Message != "" && !strings.Contains(e.Message, "://") { // an older controller reports the listeners instead
+			if hasRejectionReason(e) {
 				f.Advice = e.Message
 			}
 		}
 		if sender, ok := senderOf(e); ok && q.Image.Brokers[sender] != nil && q.Image.Brokers[sender].Fenced &&
 			q.Contact[sender] == report.Silent {
-			if f.Culprit = brokerCulprit(sender); !q.located[sender] { // it looks as if it were starting, and never will
+			f.Culprit = brokerCulprit(sender)
+			if !q.located[sender] { // it looks as if it were starting, and never will
 				f.Sentence = fmt.Sprintf("Broker %s cannot start. %s", q.brokerLabel(sender), f.Sentence)
 				q.locate(sender, f)
 			}
-		} else if !seen[f.Sentence] {
-			seen[f.Sentence] = true
+		} else if !seen[who] {
+			seen[who] = true
 			q.add(f, nil)
 		}
 	}
@@ -298,7 +300,7 @@ func checkNodeAuthorization(q *inquiry) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(denied)) {
 		slices.Sort(denied[id])
-		q.locate(id, Finding{Code: CodeNodeUnauthorized, Culprit: q.nodeCulprit(id), Never: true,
+		q.locate(id, draft{Code: CodeNodeUnauthorized, Culprit: q.nodeCulprit(id), Never: true,
 			Sentence: fmt.Sprintf("%s is not authorized: its requests are denied by %s", q.nodeLabel(id), nodeList("node", denied[id])),
 			Advice: "Add its principal to super.users on every node, or grant it CLUSTER_ACTION and DESCRIBE on the cluster. " +
 				"The denying node's log shows the principal."})

@@ -2,41 +2,28 @@ package explain
 
 import (
 	"fmt"
-	"slices"
 
 	"tidemark/internal/diagnosis/report"
 )
 
-// clientSymptoms are the evidence keys under which a finding has what clients experience.
-var clientSymptoms = []string{"clientErrors", "clientLatency", "closedConnections", "stalledGroup"}
-
-// clientCodes are the findings whose subject is that clients fail or wait, unless they are only a risk.
-var clientCodes = []Code{CodeClientErrors, CodeRequestsSlow, CodeWritesWait, CodeGroupStalled, CodeGroupRebalancing,
-	CodeCoordinatorUnavailable, CodeTransactionHanging, CodeAddressUnusable, CodeStateMemoryFull}
-
 // showsClientImpact derives AffectsClients from what the finding reports, so that no rule can forget it.
-func (f *Finding) showsClientImpact() bool {
-	counted := func(key string) bool { n, _ := f.Evidence[key].(int); return n > 0 }
-	return f.Severity == Critical || counted("offline") || counted("underMinIsr") ||
-		slices.ContainsFunc(clientSymptoms, func(key string) bool { return f.Evidence[key] != nil }) ||
-		slices.Contains(clientCodes, f.Code) && !f.Risk || f.Code == CodeClientRejected && f.Severity != Note
+func (f *draft) showsClientImpact() bool {
+	switch {
+	case f.Severity == Critical, f.harm.offline > 0, f.harm.underMin > 0, len(f.harm.symptoms) > 0:
+		return true
+	case f.Code == CodeClientRejected:
+		return f.Severity != Note
+	}
+	return f.Code.has(harmsClients) && !f.Risk
 }
 
 // markAffected runs after all rules, because later ones add symptoms to earlier findings.
-func markAffected(findings []Finding) {
+func markAffected(findings []draft) {
 	for i := range findings {
 		if f := &findings[i]; f.AffectsClients || f.showsClientImpact() {
 			f.AffectsClients, f.Risk = true, false
 		}
 	}
-}
-
-// headlineOf returns the sentence of the first finding that rules out "All is well".
-func headlineOf(sorted []Finding) (sentence string, found bool) {
-	if i := slices.IndexFunc(sorted, func(f Finding) bool { return f.Severity != Note || f.AffectsClients }); i >= 0 {
-		return sorted[i].Sentence, true
-	}
-	return "", false
 }
 
 // A quota affects a client from this share of the time, or from a throttle time at which it risks its timeouts.
@@ -69,9 +56,10 @@ func throttleSentence(c report.ThrottledClient) string {
 const heartbeatSilenceSeconds = 12
 
 // blockedFinding distinguishes a member that is alive but does not rejoin from one that is gone.
-func blockedFinding(b report.BlockedRebalance) Finding {
-	f := Finding{Code: CodeGroupRebalancing, Severity: Warning, Culprit: Culprit{OfGroup, b.Group},
+func blockedFinding(b report.BlockedRebalance) draft {
+	f := draft{Code: CodeGroupRebalancing, Severity: Warning, Culprit: named(OfGroup, b.Group),
 		Sentence: fmt.Sprintf("The rebalance of group %s has been waiting for member %s for %s", b.Group, b.Client, About(b.Seconds)),
+		About:    memberSubject(b.Host, b.Client),
 		Evidence: map[string]any{"client": b.Client}, ETASeconds: &b.SecondsLeft,
 		Advice: "Check whether that consumer is still running. If it is, it may be blocked between polls."}
 	switch {

@@ -27,27 +27,27 @@ func checkHeadline(t *testing.T, a Answer) {
 
 // Whatever its code, severity and position, a finding that reports client impact is not below "All is well".
 func TestNoCodeAffectsClientsUnderAllIsWell(t *testing.T) {
-	signs := map[string]func(*Finding){
-		"the rule's word": func(f *Finding) { f.AffectsClients = true },
-		"offline":         func(f *Finding) { f.Evidence["offline"] = 1 },
-		"under min ISR":   func(f *Finding) { f.Evidence["underMinIsr"] = 1 },
+	signs := map[string]func(*draft){
+		"the rule's word": func(f *draft) { f.AffectsClients = true },
+		"offline":         func(f *draft) { f.harm.offline = 1 },
+		"under min ISR":   func(f *draft) { f.harm.underMin = 1 },
 	}
-	for _, key := range clientSymptoms {
-		signs[key] = func(f *Finding) { f.attach(key, "text", false) }
+	for _, key := range []clientSymptom{failedRequests, slowRequests, closedConnections, stalledGroup, shareStateFault} {
+		signs[string(key)] = func(f *draft) { f.attach(key, "text", false) }
 	}
-	saved := rules
-	defer func() { rules = saved }()
+	saved := stages
+	defer func() { stages = saved }()
 	for _, code := range Codes() {
 		for name, sign := range signs {
-			for _, f := range []Finding{{Severity: Note}, {Severity: Note, Risk: true}, {Severity: Warning}} {
+			for _, f := range []draft{{Severity: Note}, {Severity: Note, Risk: true}, {Severity: Warning}} {
 				f.Code, f.Sentence, f.Evidence = code, "Clients are affected", map[string]any{}
-				sign(&f)
-				rules = []func(*inquiry){func(q *inquiry) {
-					q.addRisk(Finding{Code: CodeDiskFilling})
+				stages = [][]func(*inquiry){{func(q *inquiry) {
+					q.addRisk(draft{Code: CodeDiskFilling})
 					q.add(f, nil)
-				}}
+					sign(&q.findings[1])
+				}}}
 				a := Explain(observedCluster(), Scope{})
-				if a.Healthy || a.Sentence != "Clients are affected." || !a.Findings[0].AffectsClients {
+				if a.Healthy || !strings.HasPrefix(a.Sentence, "Clients are affected") || !a.Findings[0].AffectsClients {
 					t.Errorf("%s, %s, %s: %q", code, f.Severity, name, a.Sentence)
 				}
 			}
@@ -92,7 +92,7 @@ func TestAdviceHasNoMeasurement(t *testing.T) {
 		for _, f := range explained(t, e, Scope{}).Findings {
 			out = append(out, f.Advice, f.Command)
 		}
-		return append(out, progress{rate: float64(n), ingest: 100, partitions: 100}.advise(map[string]any{}))
+		return append(out, progress{rate: float64(n), ingest: 100, partitions: 100}.advise(&draft{Evidence: map[string]any{}}))
 	}
 	if a, b := remedies(40), remedies(70); len(a) < 3 || !slices.Equal(a, b) {
 		t.Errorf("%q\n%q", a, b)

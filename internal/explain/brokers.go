@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"tidemark/internal/diagnosis/report"
@@ -21,7 +20,7 @@ func checkBrokers(q *inquiry) {
 			continue
 		}
 		if q.waitsForQuorum(id) {
-			if i := slices.IndexFunc(q.findings, func(f Finding) bool { return f.Code == CodeNoController }); i >= 0 {
+			if i := slices.IndexFunc(q.findings, func(f draft) bool { return f.Code == CodeNoController }); i >= 0 {
 				q.findings[i].amend(fmt.Sprintf("broker %d cannot register, and serves no clients until then", id))
 				q.claimBroker(id)
 			}
@@ -29,7 +28,7 @@ func checkBrokers(q *inquiry) {
 		}
 		if f.Code == CodeBrokerUnreachable {
 			q.addLookupFailure(id, &f)
-			if dns := q.dnsFinding(); dns != nil && f.Evidence["step"] == report.StepResolve && q.Image.Brokers[id].Fenced {
+			if dns := q.dnsFinding(); dns != nil && f.Failure.Step == report.StepResolve && q.Image.Brokers[id].Fenced {
 				dns.amend(fmt.Sprintf("broker %d is offline, and cannot rejoin until names resolve", id))
 				if im := impactOf(q.claimBroker(id)); im.partitions > 0 {
 					dns.amend(nameOr(im.String(), "its replicas are out of sync"))
@@ -62,8 +61,7 @@ func checkBrokers(q *inquiry) {
 		}
 		f.Culprit = brokerCulprit(id)
 		if f.Code == CodeBrokerDown {
-			q.addExitReason(id, &f)
-			q.addLastRefusal(id, &f)
+			q.addExitCause(id, &f)
 		}
 		q.addFencingReason(id, &f)
 		if e, ok := q.fencing(id); ok {
@@ -77,26 +75,27 @@ func checkBrokers(q *inquiry) {
 
 // refineUnfenced refines the finding for a broker that accepts no connections but is not fenced. It was killed a
 // moment ago, advertises the wrong address, or has reached a connection limit.
-func (q *inquiry) refineUnfenced(id model.BrokerID, f *Finding) {
+func (q *inquiry) refineUnfenced(id model.BrokerID, f *draft) {
 	switch q.Contact[id] {
 	case report.Gone:
-		f.Sentence = fmt.Sprintf("Nothing is listening on %v, the advertised address of broker %s", f.Evidence["address"],
+		f.Sentence = fmt.Sprintf("Nothing is listening on %v, the advertised address of broker %s", q.interBrokerAddress(id),
 			q.brokerLabel(id))
 		f.Advice = "If the broker is running, correct its advertised.listeners; otherwise start it."
 	case report.Closes:
 		f.Code = CodeBrokerRefuses
 		f.Sentence = fmt.Sprintf("Broker %s accepts connections on %v and closes them immediately", q.brokerLabel(id),
-			f.Evidence["address"])
+			q.interBrokerAddress(id))
 		f.Advice = "The broker may have reached a connection limit: check its log or web console. If it is not running, start it."
 	}
 }
 
 // addFencingReason adds the controller's reason for fencing a broker, and the broker's failing readiness checks.
-func (q *inquiry) addFencingReason(id model.BrokerID, f *Finding) {
+func (q *inquiry) addFencingReason(id model.BrokerID, f *draft) {
 	if e, ok := q.event("broker-fenced", id); ok && q.Image.Brokers[id].Fenced {
 		f.Evidence["fencedFor"] = e.Detail
 	}
 	if n := q.Nodes[id]; f.Code == CodeBrokerFenced && n != nil && len(n.NotReady) > 0 {
+		f.Failure.File = notReadyCause(n)
 		f.Evidence["notReady"] = strings.Join(n.NotReady, "; ")
 	}
 }
@@ -125,10 +124,8 @@ func (q *inquiry) wholeCluster() bool { return q.scope == Scope{} }
 
 const refusalAdvice = "Fix the TLS or SASL configuration. Changed keystores and truststores are reloaded within 10 s, without a restart."
 
-func brokerCulprit(id model.BrokerID) Culprit { return Culprit{OfBroker, strconv.Itoa(int(id))} }
-
 // unavailableFinding returns the finding for an unavailable broker, or false if the broker is available.
-func unavailableFinding(b *metadata.Broker, who string, c report.Contact) (f Finding, away bool) {
+func unavailableFinding(b *metadata.Broker, who string, c report.Contact) (f draft, away bool) {
 	served := !b.Fenced && !b.InControlledShutdown
 	if served && (c == report.Answers || c == "") {
 		return f, false
@@ -191,7 +188,7 @@ func checkUnregisteredBrokers(q *inquiry) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(ids)) {
-		q.add(Finding{Code: CodeBrokerUnregistered, Culprit: brokerCulprit(id), Never: true,
+		q.add(draft{Code: CodeBrokerUnregistered, Culprit: brokerCulprit(id), Never: true,
 			Sentence: fmt.Sprintf("Broker %d was unregistered but still has replicas assigned", id),
 			Advice:   "Start a broker with this node.id, or move the replicas to other brokers:",
 			Command:  fmt.Sprintf("tidemark brokers decommission %s %d", q.bootstrap(), id),

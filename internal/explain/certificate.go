@@ -37,8 +37,9 @@ func checkCertificates(q *inquiry) {
 			continue
 		}
 		end := c.NotAfter.In(q.At.Location()).Format(minute)
-		f := Finding{Code: CodeCertificateExpires, Severity: Note, Culprit: brokerCulprit(id), Since: &c.NotAfter, Never: true,
+		f := draft{Code: CodeCertificateExpires, Severity: Note, Culprit: brokerCulprit(id), Since: &c.NotAfter, Never: true,
 			Sentence: fmt.Sprintf("A certificate of broker %d (%s, listener %s) expires on %s", id, c.Subject, c.Listener, end),
+			About:    Subject{Listener: c.Listener},
 			Evidence: map[string]any{"subject": c.Subject, "listener": c.Listener, "role": c.Role, "notAfter": c.NotAfter},
 			Advice:   "Replace the certificate file. New connections use it within 10 s, without a restart."}
 		if c.Role == "authority" {
@@ -67,8 +68,9 @@ func checkTLSReload(q *inquiry, id model.BrokerID) {
 		return
 	}
 	listeners := slices.Sorted(maps.Keys(reasons))
-	q.add(Finding{Code: CodeCertificateRejected, Severity: Warning, Culprit: brokerCulprit(id), Never: true,
+	q.add(draft{Code: CodeCertificateRejected, Severity: Warning, Culprit: brokerCulprit(id), Never: true,
 		Sentence: fmt.Sprintf("Node %d keeps its previous certificates on listener %s: %s", id, listeners[0], reasons[listeners[0]]),
+		Failure:  failureFacts{File: fileCause(q.Nodes[id].TLSReloadCauses[listeners[0]], reasons[listeners[0]])},
 		Evidence: map[string]any{"listeners": listeners, "reason": reasons[listeners[0]]},
 		Advice: "Fix the keystore or truststore before restarting the node; it retries every 10 s. " +
 			"If the change is intended, set tidemark.ssl.reload.validation.enable=false."}, nil)

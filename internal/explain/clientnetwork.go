@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"tidemark/internal/diagnosis/report"
@@ -86,7 +85,7 @@ func checkClientNetwork(q *inquiry) {
 	for _, fault := range clientFaults {
 		if p := ofHosts[fault]; p != nil && !slices.Contains(q.cutOffHosts, p.hosts[0]) {
 			f := q.clientPathFinding(p)
-			f.Culprit = Culprit{OfHost, p.hosts[0]}
+			f.Culprit = named(OfHost, p.hosts[0])
 			f.Advice += " Several brokers are affected alike, so start at the client's end of the path."
 			q.add(f, nil)
 		}
@@ -96,11 +95,13 @@ func checkClientNetwork(q *inquiry) {
 func (q *inquiry) reportBrokerPaths(id model.BrokerID, p *clientPaths, views health.ClientViews) {
 	f, own := q.clientPathFinding(p), views[id]
 	if i := q.findingFor(id); q.located[id] && i >= 0 {
-		q.findings[i].Evidence["clientHosts"], q.findings[i].AffectsClients = wordList(p.hosts), true
-		q.findings[i].amend(strings.ToLower(f.Sentence[:1]) + f.Sentence[1:])
+		cause := &q.findings[i]
+		cause.harm.cutOffHosts, cause.AffectsClients = p.hosts, true
+		cause.amend(lowerFirst(f.Sentence))
 		return
 	}
-	if slices.Sort(p.working); len(p.working) > 0 {
+	slices.Sort(p.working)
+	if len(p.working) > 0 {
 		f.Sentence += fmt.Sprintf("; %s %s", map[bool]string{true: "that host reaches", false: "these hosts reach"}[len(p.hosts) == 1],
 			nodeList("broker", p.working))
 	}
@@ -109,7 +110,7 @@ func (q *inquiry) reportBrokerPaths(id model.BrokerID, p *clientPaths, views hea
 		f.Sentence += fmt.Sprintf("; unlike its peers, the broker has lost %.0f%% of its client requests", 100*(1-own.Rate/own.UsualRate))
 	}
 	if len(p.hosts) == 1 && (own.Serving > 0 && p.worst.Fault != health.PacketsLost || own.Serving > 1 || len(p.working) == 0) {
-		f.Culprit = Culprit{OfNetwork, fmt.Sprintf("%d-%s", id, p.hosts[0])}
+		f.Culprit = clientPathCulprit(id, p.hosts[0])
 		f.Advice += " Only this one path is known to be affected."
 		if p.worst.Fault == health.Silent {
 			f.Advice += " " + idleTimeoutAdvice
@@ -129,12 +130,12 @@ func (q *inquiry) reportBrokerPaths(id model.BrokerID, p *clientPaths, views hea
 }
 
 // clientPathFinding also claims the connections of the hosts that timed out.
-func (q *inquiry) clientPathFinding(p *clientPaths) Finding {
+func (q *inquiry) clientPathFinding(p *clientPaths) draft {
 	brokers, hosts := nodeList("broker", p.brokers), "client host "+wordList(p.hosts)
 	if len(p.hosts) > 1 {
 		hosts = "client hosts " + wordList(p.hosts)
 	}
-	f := Finding{Code: CodeClientNetwork, Severity: Warning, AffectsClients: true, Since: new(time.Time)}
+	f := draft{Code: CodeClientNetwork, Severity: Warning, AffectsClients: true, Since: new(time.Time)}
 	if p.longest > 0 {
 		*f.Since = q.At.Add(-p.longest)
 	}
@@ -162,38 +163,33 @@ func (q *inquiry) clientPathFinding(p *clientPaths) Finding {
 			100*p.worst.Loss)
 		f.Advice = "Check the interfaces and links on the path for errors, drops and saturation."
 	}
-	f.Evidence = map[string]any{"fault": p.worst.Fault, "direction": direction, "clientHosts": wordList(p.hosts)}
+	f.Evidence = map[string]any{"fault": p.worst.Fault, "direction": direction}
+	f.harm.cutOffHosts = p.hosts
 	q.cutOffHosts = append(q.cutOffHosts, p.hosts...)
 	q.takeErrors(func(e *report.Errors) bool {
-		return e.Request == "" && slices.Contains(p.hosts, e.Host) && slices.Contains(p.brokers, e.Node) && isTimeout(e.Message)
+		return e.Request == "" && slices.Contains(p.hosts, e.Host) && slices.Contains(p.brokers, e.Node) && timedOut(e)
 	})
 	return f
 }
 
-func isTimeout(text string) bool {
-	return slices.ContainsFunc([]string{"timed out", "timeout", "did not complete within", "no route to host"},
-		func(words string) bool { return strings.Contains(text, words) })
-}
-
-// networkSymptoms are the findings that blame a client for what a faulty path to a broker makes it do.
-var networkSymptoms = []Code{CodeGroupStalled, CodeGroupRebalancing, CodeGroupFallsBehind, CodeConnectionChurn, CodeMetadataStorm,
-	CodeProducerIDChurn, CodeShareStalled}
-
 // joinNetworkSymptoms makes the findings about clients on a host that is cut off part of the finding about its path.
 func joinNetworkSymptoms(q *inquiry) {
-	var joined []string
-	q.findings = slices.DeleteFunc(q.findings, func(f Finding) bool {
-		client, _ := f.Evidence["client"].(string)
-		onHost := func(host string) bool {
-			return strings.HasSuffix(client, " at "+host) || f.Evidence["host"] == host || slices.Contains(f.hosts, host)
-		}
-		belongs := slices.Contains(networkSymptoms, f.Code) && slices.ContainsFunc(q.cutOffHosts, onHost)
+	var joined []draft
+	isCutOff := func(host string) bool { return slices.Contains(q.cutOffHosts, host) }
+	q.findings = slices.DeleteFunc(q.findings, func(f draft) bool {
+		belongs := f.Code.has(followsNetwork) && slices.ContainsFunc(f.About.Hosts, isCutOff)
 		if belongs {
-			joined = append(joined, strings.TrimSuffix(f.Sentence, "."))
+			joined = append(joined, f)
 		}
 		return belongs
 	})
-	if i := slices.IndexFunc(q.findings, func(f Finding) bool { return f.Evidence["clientHosts"] != nil }); i >= 0 && len(joined) > 0 {
-		q.findings[i].Evidence["symptoms"] = strings.Join(joined[:min(len(joined), listedMax)], "; ")
+	if i := slices.IndexFunc(q.findings, func(f draft) bool { return len(f.harm.cutOffHosts) > 0 }); i >= 0 {
+		q.findings[i].joined = joined
 	}
+}
+
+// timedOut reports whether connections were closed because packets did not arrive.
+func timedOut(e *report.Errors) bool {
+	errno := causeOf(e).Errno
+	return errno == "ETIMEDOUT" || errno == "EHOSTUNREACH"
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
@@ -60,7 +59,7 @@ const busyClientsMax = 10
 // dropScheduledJobs removes the notes that stand for a healthy batch consumer. Until this rule, such a note keeps
 // other notes from blaming the group between two runs.
 func dropScheduledJobs(q *inquiry) {
-	q.findings = slices.DeleteFunc(q.findings, func(f Finding) bool { return f.Code == CodeGroupRebalancing && f.Severity == Note })
+	q.findings = slices.DeleteFunc(q.findings, func(f draft) bool { return f.Code == CodeGroupRebalancing && f.Severity == Note })
 }
 
 // checkClientRates reports each client that keeps exceeding a rate, once. Clients retry during an outage and after a
@@ -69,7 +68,7 @@ func checkClientRates(q *inquiry) {
 	if q.scope.Topic != "" {
 		return
 	}
-	clients, cause, reported := q.busyClients(), q.rootCause(), []Finding{}
+	clients, cause, reported := q.busyClients(), q.rootCause(), []draft{}
 	for _, c := range clients {
 		i := c.exceeded()
 		if i < 0 {
@@ -78,9 +77,9 @@ func checkClientRates(q *inquiry) {
 		f := q.rateFinding(c, i)
 		switch explained := q.findingAbout(c); {
 		case f.Code != CodeProducerIDChurn && explained != nil:
-			explained.attach("clientRate", f.Sentence, false)
+			explained.addDetail("clientRate", f.Sentence)
 		case f.Code != CodeProducerIDChurn && causesRetries(cause):
-			cause.attach("clientRate", f.Sentence, false)
+			cause.addDetail("clientRate", f.Sentence)
 		default:
 			reported = append(reported, f)
 		}
@@ -92,7 +91,7 @@ func checkClientRates(q *inquiry) {
 }
 
 // causesRetries excludes the findings that a busy client can cause.
-func causesRetries(f *Finding) bool {
+func causesRetries(f *draft) bool {
 	return f != nil && f.Code != CodeRequestsSlow && f.Code != CodeConnectionsFull &&
 		(f.Severity == Critical || f.Culprit.Kind == OfBroker)
 }
@@ -144,14 +143,16 @@ func (c *busyClient) exceeded() int {
 }
 
 // findingAbout returns the finding for the errors that the client receives, or nil.
-func (q *inquiry) findingAbout(c *busyClient) *Finding {
+func (q *inquiry) findingAbout(c *busyClient) *draft {
 	for _, e := range q.observed {
 		if e.Host != c.Host || report.ClientFamily(e.ClientID) != report.ClientFamily(c.ClientID) && e.Request != "" {
 			continue
 		}
-		if i := slices.IndexFunc(q.findings, func(f Finding) bool {
-			return e.Request != "" && f.Evidence["error"] == e.Error || e.Request == "" && f.Code == CodeClientRejected &&
-				f.Evidence["listener"] == e.Resource
+		if i := slices.IndexFunc(q.findings, func(f draft) bool {
+			if e.Request == "" {
+				return f.Code == CodeClientRejected && f.About.Listener == e.Resource
+			}
+			return f.Failure.KafkaError == e.Error
 		}); i >= 0 {
 			return &q.findings[i]
 		}
@@ -159,12 +160,13 @@ func (q *inquiry) findingAbout(c *busyClient) *Finding {
 	return nil
 }
 
-func (q *inquiry) rateFinding(c *busyClient, i int) Finding {
+func (q *inquiry) rateFinding(c *busyClient, i int) draft {
 	rule, who := rateRules[i], "The combined traffic of many small clients"
-	f := Finding{Code: rule.code, Severity: Note, Risk: true, Never: true, Culprit: Culprit{OfClient, "others"}, Advice: rule.advice,
+	f := draft{Code: rule.code, Severity: Note, Risk: true, Never: true, Culprit: named(OfClient, "others"), Advice: rule.advice,
 		Evidence: map[string]any{"client": c.ClientID, "principal": c.Principal, "host": c.Host}}
 	if c.Host != "" {
-		f.Culprit.ID = strings.TrimPrefix(c.ClientID+" at "+c.Host, " at ")
+		f.Culprit.Name = clientOf(&report.Errors{ClientID: c.ClientID, Host: c.Host})
+		f.About.Hosts = []string{c.Host}
 		similar := map[bool]string{true: ", with changing client IDs"}[c.Varies]
 		who = fmt.Sprintf("%s at %s (%s%s)", cmp.Or(prefixed("Client ", c.ClientID), "A client without an ID"),
 			c.Host, c.Principal, similar)
@@ -181,7 +183,8 @@ func (q *inquiry) rateFinding(c *busyClient, i int) Finding {
 	if c.Host != "" && c.excess[i] >= excessiveFactor*rule.limit && (rule.code == CodeErrorStorm || q.overloaded()) {
 		f.Severity, f.Risk = Warning, false
 	}
-	if f.Command = "tidemark request-log start " + q.bootstrap() + prefixed(" --api ", rule.api); c.ClientID != "" && !c.Varies {
+	f.Command = "tidemark request-log start " + q.bootstrap() + prefixed(" --api ", rule.api)
+	if c.ClientID != "" && !c.Varies {
 		f.Command += " --client-id " + legible.ShellWord(c.ClientID)
 	} else if c.Principal != "" {
 		f.Command += " --principal " + legible.ShellWord(c.Principal)
@@ -191,9 +194,7 @@ func (q *inquiry) rateFinding(c *busyClient, i int) Finding {
 
 // overloaded reports whether a finding shows harm that a busy client can cause.
 func (q *inquiry) overloaded() bool {
-	return slices.ContainsFunc(q.findings, func(f Finding) bool {
-		return f.Code == CodeRequestsSlow || f.Code == CodeConnectionsFull || f.Code == CodeStateMemoryFull
-	})
+	return slices.ContainsFunc(q.findings, func(f draft) bool { return f.Code.has(followsBusyClient) })
 }
 
 // prefixed returns "" for an empty value.

@@ -17,7 +17,7 @@ func checkTrustedTime(q *inquiry) {
 			continue
 		}
 		ahead := (time.Duration(min(d.AheadSeconds, 9e9)) * time.Second).Round(time.Minute)
-		f := Finding{Code: CodeRetentionPaused, Severity: Warning, Culprit: brokerCulprit(id),
+		f := draft{Code: CodeRetentionPaused, Severity: Warning, Culprit: brokerCulprit(id),
 			Evidence: map[string]any{"seconds": d.AheadSeconds, "state": d.State},
 			Command:  "tidemark config set --cluster " + trustedtime.ConfirmConfig + "=$(date +%s)000"}
 		paused := fmt.Sprintf("Node %s has paused time-based retention and expiry", q.brokerLabel(id))
@@ -29,7 +29,7 @@ func checkTrustedTime(q *inquiry) {
 			f.Sentence = paused + ", because no other node has reported its clock"
 			f.Advice = "Restore the connections to the other nodes, or confirm the time from a machine with a correct clock."
 		default:
-			if slices.ContainsFunc(q.findings, func(o Finding) bool { return o.Code == CodeClock && o.Culprit == f.Culprit }) {
+			if slices.ContainsFunc(q.findings, func(o draft) bool { return o.Code == CodeClock && o.Culprit.is(f.Culprit) }) {
 				continue
 			}
 			f.Code, f.Command = CodeClock, ""

@@ -4,26 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/model"
 )
-
-// relatedConfigs lists, per finding code, the topic and broker configs whose change may have caused it.
-var relatedConfigs = map[Code][]string{
-	CodeBatchTooLarge: {"max.message.bytes", "message.max.bytes", "replica.fetch.max.bytes"},
-	CodeAppendFailed:  {"max.message.bytes", "message.max.bytes", "segment.bytes", "log.segment.bytes", "segment.index.bytes"},
-	CodeThrottled:     throttleSettings,
-	CodeThrottleIdle:  throttleSettings,
-	CodeRetention: {"retention.ms", "retention.bytes", "local.retention.ms", "log.retention.ms", "log.retention.bytes", "segment.bytes",
-		"log.segment.bytes"},
-	CodeFlapping:          {"replica.lag.time.max.ms"},
-	CodeMinISRUnreachable: {"min.insync.replicas"},
-	CodeUnderMinRacks:     {"min.insync.racks"},
-	CodeUncleanElection:   {"unclean.leader.election.enable"},
-}
 
 var throttleSettings = []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate",
 	"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"}
@@ -31,27 +16,27 @@ var throttleSettings = []string{"leader.replication.throttled.rate", "follower.r
 // changeWindow is how long before a fault a change may have caused it.
 const changeWindow = time.Hour
 
-// lastChange describes the most recent config change that may have caused a finding.
-func (q *inquiry) lastChange(f *Finding, of []*symptom) string {
-	names := relatedConfigs[f.Code]
-	if impactOf(of).underMin > 0 {
+// lastChange returns the most recent config change that may have caused a finding, or nil.
+func (q *inquiry) lastChange(f *draft, of []*symptom) *Change {
+	names := codeRows[f.Code].configs
+	if f.harm.underMin > 0 {
 		names = append(slices.Clone(names), "min.insync.replicas", "min.insync.racks")
 	}
 	topics := map[string]bool{}
 	if f.Culprit.Kind == OfTopic {
-		topics[OfTopicNamed(f.Culprit.ID)] = true
+		topics[OfTopicNamed(f.Culprit.Name)] = true
 	}
 	for _, s := range of {
 		topics[OfTopicNamed(s.p.TP.Topic)] = true
 	}
 	for _, c := range slices.Backward(q.Changes) {
-		concerns := topics[c.Of] || c.Of == OfAllBrokers || strings.HasPrefix(c.Of, "broker ")
+		concerns := topics[c.Of] || c.Of == OfAllBrokers || c.isOfBroker()
 		if !concerns || !slices.Contains(names, c.Setting) || f.Since != nil && f.Since.Sub(c.At) > changeWindow {
 			continue
 		}
-		return describeChange(c)
+		return &c
 	}
-	return ""
+	return nil
 }
 
 func describeChange(c Change) string {

@@ -86,11 +86,12 @@ func checkConfigDrift(q *inquiry) {
 		var odd []model.BrokerID
 		var rows []string
 		for i, v := range values {
-			if rows = append(rows, nameOr(v, "unset")+" on "+nodeList("broker", holders[v])); i > 0 {
+			rows = append(rows, nameOr(v, "unset")+" on "+nodeList("broker", holders[v]))
+			if i > 0 {
 				odd = append(odd, holders[v]...)
 			}
 		}
-		f := Finding{Code: CodeConfigMismatch, Severity: Note, Risk: true, Culprit: Culprit{OfSetting, c.name}, Never: true,
+		f := draft{Code: CodeConfigMismatch, Severity: Note, Risk: true, Culprit: named(OfSetting, c.name), Never: true,
 			Sentence: fmt.Sprintf("The value of %s on %s differs from that on %s", c.name, nodeList("broker", odd),
 				nodeList("broker", holders[values[0]])),
 			Evidence: map[string]any{"values": strings.Join(rows, "; ")},
@@ -144,20 +145,21 @@ func checkInternalTopics(q *inquiry) {
 		if i < 0 || q.Image.Topics.ByName[t.topic] != nil {
 			continue
 		}
-		f := Finding{Code: CodeCoordinatorUnavailable, Severity: Note, Risk: true, Culprit: Culprit{OfSetting, t.factor}, Never: true,
-			Sentence: fmt.Sprintf("Topic %s cannot be created, so %s will not work: %s exceeds the %s", t.topic, t.users, t.factor,
-				count(len(q.Image.Brokers), "registered broker", "registered brokers")),
+		f := draft{Code: CodeCoordinatorUnavailable, Severity: Note, Risk: true, Culprit: named(OfSetting, t.factor), Never: true,
 			Evidence: map[string]any{"values": fmt.Sprintf("%s=%d", t.factor, q.factorTooHigh(active[i], t.factor))},
 			Advice:   fmt.Sprintf("Add brokers, or set %s=%d on every broker and restart them.", t.factor, len(q.Image.Brokers))}
 		failed := q.takeErrors(func(e *report.Errors) bool {
-			return e.Request == "FindCoordinator" && strings.HasPrefix(e.Message, t.topic) && e.Ago <= lingerSeconds
+			return e.Request == "FindCoordinator" && causeOf(e).Topic == t.topic && e.Ago <= lingerSeconds
 		})
+		verb, symptom := "will not", ""
 		if len(failed) > 0 {
 			f.Severity, f.Risk = Critical, false
-			f.Sentence = strings.Replace(f.Sentence, " will not ", " do not ", 1) + "; " + describeErrors(failed)
+			verb, symptom = "do not", "; "+describeErrors(failed)
 		} else if t.topic != offsetsTopic {
 			continue // many clusters never use transactions
 		}
+		f.Sentence = fmt.Sprintf("Topic %s cannot be created, so %s %s work: %s exceeds the %s%s", t.topic, t.users, verb, t.factor,
+			count(len(q.Image.Brokers), "registered broker", "registered brokers"), symptom)
 		q.add(f, nil)
 	}
 }

@@ -12,7 +12,7 @@ const congestedRTTMs = 50
 
 // addCongestion describes links on which probes time out while replication still flows with long round trips, and reports
 // whether that is the case. A firewall or a route would stop both.
-func (q *inquiry) addCongestion(g *linkGroup, f *Finding, subject string) bool {
+func (q *inquiry) addCongestion(g *linkGroup, f *draft, subject string) bool {
 	if !slices.ContainsFunc(g.links, func(l report.Link) bool { return l.Receiving && l.Contact == report.Paused }) ||
 		g.all(func(l report.Link) bool { return l.Step == report.StepPayload }) {
 		return false

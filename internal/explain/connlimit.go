@@ -28,7 +28,7 @@ func (q *inquiry) nodeLabel(id model.BrokerID) string {
 	return "Broker " + q.brokerLabel(id)
 }
 
-func connectionLimitFinding(c report.ConnectionLimit, id model.BrokerID, name string) Finding {
+func connectionLimitFinding(c report.ConnectionLimit, id model.BrokerID, name string) draft {
 	does, limit := "is rejecting new connections from %s", "the limit of open files"
 	advice := "Raise the open file limit (LimitNOFILE=, ulimit -n) to 100000 and restart the node"
 	if c.Setting != "" {
@@ -36,7 +36,7 @@ func connectionLimitFinding(c report.ConnectionLimit, id model.BrokerID, name st
 		advice = "Raise " + c.Setting + " (no restart needed)"
 	}
 	whose := map[string]string{"clients": "clients", "nodes": "other nodes"}[c.Side]
-	f := Finding{Code: CodeConnectionsFull, Severity: Critical, Culprit: brokerCulprit(id), Since: &c.Since,
+	f := draft{Code: CodeConnectionsFull, Severity: Critical, Culprit: brokerCulprit(id), Since: &c.Since,
 		Sentence: fmt.Sprintf("%s %s: %d are open, the maximum that %s allows", name, fmt.Sprintf(does, whose), c.Open, limit),
 		Evidence: map[string]any{"side": c.Side, "limit": limit, "open": c.Open, "most": c.Most, "away": c.Away,
 			"address": c.Address, "ofAddress": c.OfAddress},

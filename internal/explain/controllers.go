@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"tidemark/internal/diagnosis/report"
@@ -20,10 +18,10 @@ func checkQuorum(q *inquiry) {
 	if q.Foreign || q.isolated || q.Quorum.Leader != model.NoBroker {
 		return
 	}
-	var away []string
+	var away []model.BrokerID
 	for _, v := range q.Image.Voters {
 		if c := q.Contact[v.ID]; c != "" && c != report.Answers {
-			away = append(away, strconv.Itoa(int(v.ID)))
+			away = append(away, v.ID)
 		}
 	}
 	all := len(q.Image.Voters)
@@ -31,15 +29,15 @@ func checkQuorum(q *inquiry) {
 	if all-len(away) >= need && q.At.Sub(q.Quorum.Since) < electionTime {
 		return // an election is in progress
 	}
-	f := Finding{Code: CodeNoController, Severity: Critical, Culprit: Culprit{OfController, "quorum"}, Since: &q.Quorum.Since,
+	f := draft{Code: CodeNoController, Severity: Critical, Culprit: named(OfController, "quorum"), Since: &q.Quorum.Since,
 		SinceBefore: q.Quorum.Before,
 		Sentence:    "There is no active controller, so leader elections and topic or config changes are blocked",
 		Evidence:    map[string]any{"voters": all, "majority": need, "epoch": q.Quorum.Epoch},
 		Advice: fmt.Sprintf("Restore the quorum: at least %d of the %d controllers must be running and able to reach each other.",
 			need, all)}
 	if len(away) > 0 {
-		f.Culprit.ID = strings.Join(away, ",")
-		f.Sentence += fmt.Sprintf(" (%d of %d controllers unavailable: %s)", len(away), all, f.Culprit.ID)
+		f.Culprit = controllerCulprit(away...)
+		f.Sentence += fmt.Sprintf(" (%d of %d controllers unavailable: %s)", len(away), all, joinIDs(away, ","))
 	}
 	if own := q.Nodes[q.Asker]; all == 0 { // the quorum has never formed
 		f.Advice = "Check that every controller is running, and that this node has their addresses, credentials and cluster ID."
@@ -75,7 +73,7 @@ func checkControllers(q *inquiry) {
 		if what == "" {
 			what = "is unresponsive"
 		}
-		f := Finding{Code: CodeControllerAway, Severity: Warning, Culprit: Culprit{OfController, strconv.Itoa(int(v.ID))},
+		f := draft{Code: CodeControllerAway, Severity: Warning, Culprit: controllerCulprit(v.ID),
 			Sentence: fmt.Sprintf("Controller %d %s: the quorum cannot tolerate another failure", v.ID, what),
 			Evidence: map[string]any{"contact": c, "voters": len(q.Image.Voters), "spare": max(spare, 0)},
 			Advice:   "Start the controller if it is not running; otherwise check its host and the network."}
@@ -87,8 +85,7 @@ func checkControllers(q *inquiry) {
 			f.Evidence["refusal"] = r
 		}
 		if c == report.Gone {
-			q.addExitReason(v.ID, &f)
-			q.addLastRefusal(v.ID, &f)
+			q.addExitCause(v.ID, &f)
 		}
 		q.add(f, nil)
 	}
@@ -108,7 +105,7 @@ func checkControllerLatency(q *inquiry) {
 		if d == nil || d.CommitMs < slowCommitMs && d.QueuedMs < slowQueueMs || q.located[id] {
 			continue
 		}
-		f := Finding{Code: CodeControllerSlow, Severity: Warning, Culprit: Culprit{OfController, strconv.Itoa(int(id))},
+		f := draft{Code: CodeControllerSlow, Severity: Warning, Culprit: controllerCulprit(id),
 			Sentence: fmt.Sprintf("Controller %s is slow: committing a metadata change takes %.1f s", q.brokerLabel(id),
 				d.CommitMs/1000),
 			Evidence: map[string]any{"commitMs": d.CommitMs, "queuedMs": d.QueuedMs, "requests": d.Requests},

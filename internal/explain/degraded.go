@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"tidemark/internal/controller"
@@ -34,17 +33,18 @@ func checkStalledDisks(q *inquiry) {
 			stalled := func(pendingMs float64) bool {
 				return health.DiskStall(fromMs(pendingMs-n.Pauses.LongestMs), 0) >= health.Notify && n.Short == ""
 			}
-			operations, pendingMs := "writes to", d.PendingMs
+			operation, operations, pendingMs := "write", "writes to", d.PendingMs
 			if d.StalledSince.IsZero() && !stalled(pendingMs) {
-				if operations, pendingMs = "reads from", d.PendingReadMs; !stalled(pendingMs) {
+				operation, operations, pendingMs = "read", "reads from", d.PendingReadMs
+				if !stalled(pendingMs) {
 					continue
 				}
 			}
 			since := cmp.Or(d.StalledSince, n.At.Add(-time.Duration(pendingMs)*time.Millisecond))
-			f := Finding{Code: CodeDiskStalled, Culprit: Culprit{OfDisk, fmt.Sprintf("%d:%s", n.ID, d.Path)}, Since: &since,
+			f := draft{Code: CodeDiskStalled, Culprit: diskCulprit(n.ID, d.Path), Since: &since,
 				Sentence: fmt.Sprintf("The disk under %s on node %s has stalled: %s it do not complete", d.Path,
 					q.brokerLabel(n.ID), operations),
-				Evidence: map[string]any{"pendingMs": pendingMs, "operation": operations[:strings.Index(operations, "s ")]},
+				Evidence: map[string]any{"pendingMs": pendingMs, "operation": operation},
 				Advice: "Check the device, its volume and the kernel log, and whether the file system is frozen (fsfreeze -u thaws it). " +
 					"The node resumes when the disk responds."}
 			if q.servesAsLeader(n) {
@@ -74,7 +74,7 @@ func checkPauses(q *inquiry) {
 		if q.located[n.ID] || level == health.Normal {
 			continue
 		}
-		f := Finding{Code: CodeBrokerDegraded, Culprit: q.nodeCulprit(n.ID),
+		f := draft{Code: CodeBrokerDegraded, Culprit: q.nodeCulprit(n.ID),
 			Sentence: fmt.Sprintf("%s runs only intermittently: its process is paused %.0f%% of the time, for up to %s", q.nodeLabel(n.ID),
 				100*p.Share, millis(p.LongestMs)),
 			Evidence: map[string]any{"pausedShare": p.Share, "longestPauseMs": p.LongestMs, "cpuWait": n.CPUWait},
@@ -117,7 +117,7 @@ func checkSlowDisks(q *inquiry) {
 			if i := q.findingFor(n.ID); i >= 0 {
 				q.findings[i].Evidence["disk"] = text
 			} else if q.Image.Brokers[n.ID] != nil && q.delaysWrites(n, ms) {
-				q.locate(n.ID, Finding{Code: q.slowDiskCode(n.ID), Culprit: brokerCulprit(n.ID),
+				q.locate(n.ID, draft{Code: q.slowDiskCode(n.ID), Culprit: brokerCulprit(n.ID),
 					Sentence: fmt.Sprintf("The disk of broker %s is slow (%s)", q.brokerLabel(n.ID), text),
 					Evidence: map[string]any{"directory": d.Path, op + "Ms": ms, "otherNodesMs": others, "operation": op},
 					Advice:   "Check the device's latency and IOPS limit, and whether other processes use it."})
@@ -157,7 +157,7 @@ func checkSuperseded(q *inquiry) {
 			q.findings[i].amend("it has stopped serving clients")
 			continue
 		}
-		q.locate(n.ID, Finding{Code: CodeBrokerSuperseded, Culprit: brokerCulprit(n.ID), Since: &n.SuspendedSince,
+		q.locate(n.ID, draft{Code: CodeBrokerSuperseded, Culprit: brokerCulprit(n.ID), Since: &n.SuspendedSince,
 			Sentence: fmt.Sprintf("Broker %s has lost contact with the controllers and has stopped serving clients", q.brokerLabel(n.ID)),
 			Advice:   "Check its connectivity to the controllers. It resumes automatically."})
 	}
@@ -175,7 +175,7 @@ func (q *inquiry) healthReports() health.Reports {
 }
 
 // addObstacle says why a broker that its followers cannot reach is still a leader.
-func (q *inquiry) addObstacle(id model.BrokerID, f *Finding) {
+func (q *inquiry) addObstacle(id model.BrokerID, f *draft) {
 	i := slices.IndexFunc(q.partitions, func(p Placed) bool { return p.Leader == id && len(p.Replicas) > 1 })
 	if i < 0 || !q.Image.IsActive(id) || len(q.healthReports()) < len(q.activeBrokers()) { // the controller has more reports
 		return
@@ -200,9 +200,10 @@ func checkDemotions(q *inquiry) {
 		if i := q.findingFor(s.Broker); i >= 0 && s.Demoted() {
 			q.findings[i].amend(fmt.Sprintf("the controller has demoted broker %d", s.Broker))
 			q.findings[i].Evidence["phase"] = s.Phase
+			q.findings[i].demoted = true
 			continue
 		}
-		f := Finding{Code: CodeBrokerProbation, Severity: Note, Culprit: brokerCulprit(s.Broker), Since: &s.Since,
+		f := draft{Code: CodeBrokerProbation, Severity: Note, Culprit: brokerCulprit(s.Broker), Since: &s.Since, demoted: true,
 			Sentence: fmt.Sprintf("Broker %s is on probation because %s", q.brokerLabel(s.Broker), faults[s.Fault]),
 			Evidence: map[string]any{"fault": s.Fault, "phase": s.Phase, "strikes": s.Strikes},
 			Advice: fmt.Sprintf("Its leaderships return in steps after %s of continuous health. To see the evidence:",
@@ -229,15 +230,15 @@ func checkDegraded(q *inquiry) {
 	}
 	replication := v.Symptom == health.SlowFollower || v.Symptom == health.SlowLeader // all that a limited link explains
 	if q.findingOfBroker(v.Broker, replication) < 0 {
-		q.locate(v.Broker, Finding{Code: CodeBrokerDegraded, Culprit: brokerCulprit(v.Broker),
+		q.locate(v.Broker, draft{Code: CodeBrokerDegraded, Culprit: brokerCulprit(v.Broker),
 			Sentence: fmt.Sprintf("Broker %s is slow: %s", q.brokerLabel(v.Broker), v),
 			Advice:   "Check that broker's disk, CPU and network. The other brokers perform as usual."})
 	}
 	if i := q.findingOfBroker(v.Broker, replication); i >= 0 {
 		f := &q.findings[i]
 		f.Evidence["degraded"] = v.String()
-		isolationHelps := f.Code != CodeDiskStalled && f.Code != CodeLinkLimited && f.Evidence["phase"] == nil
-		if !q.Nodes[v.Broker].Health.Isolate && f.Command == "" && isolationHelps {
+		isolationHelps := f.Code != CodeDiskStalled && f.Code != CodeLinkLimited && !f.demoted
+		if !q.Nodes[v.Broker].Health.Isolate && !f.hasCommand() && isolationHelps {
 			f.Advice += " To have the controller demote a slow broker and remove it from the ISR:"
 			f.Command = fmt.Sprintf("tidemark config set %s --cluster %s=%s", q.bootstrap(), health.PolicyConfig, health.PolicyIsolate)
 		}

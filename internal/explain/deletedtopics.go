@@ -19,7 +19,8 @@ func checkDeletedTopics(q *inquiry) {
 			if e.Kind != report.TopicDeleted || q.At.Sub(e.At) >= uncleanWindow || !q.wholeCluster() && q.scope.Topic != e.Topic {
 				continue
 			}
-			if topics[e.Topic] = true; e.At.After(latest.At) {
+			topics[e.Topic] = true
+			if e.At.After(latest.At) {
 				latest = e
 			}
 		}
@@ -28,7 +29,7 @@ func checkDeletedTopics(q *inquiry) {
 		return
 	}
 	largest := q.largestDeletedReplica(latest)
-	f := Finding{Code: CodeTopicDeleted, Severity: Note, Culprit: Culprit{OfTopic, latest.Topic}, Since: &latest.At,
+	f := draft{Code: CodeTopicDeleted, Severity: Note, Culprit: named(OfTopic, latest.Topic), Since: new(latest.At),
 		Sentence: fmt.Sprintf("Topic %s was deleted with its records (partition %d had offsets %d to %d)", latest.Topic,
 			largest.Partition, largest.Offset, largest.Offset+model.Offset(largest.Records)-1),
 		Evidence: map[string]any{"topics": len(topics)},

@@ -12,11 +12,12 @@ import (
 )
 
 // addSuspect names what a finding about rejected requests is due to: an ACL, or a config that changed before they began.
-func (q *inquiry) addSuspect(f *Finding, list []*report.Errors) {
+func (q *inquiry) addSuspect(f *draft, list []*report.Errors) {
 	if denials := q.denialsOf(list); len(denials) > 0 {
 		q.addDenials(f, denials)
 	} else if c := q.changeBefore(list[0]); c != nil {
 		f.Sentence += fmt.Sprintf("; %s of %s was changed shortly before", c.Setting, c.Of)
+		f.suspected = true
 		f.Evidence["changed"] = describeChange(*c)
 	}
 }
@@ -35,7 +36,7 @@ func (q *inquiry) changeBefore(e *report.Errors) *Change {
 	const lag = 5 * time.Second // between nodes, in applying a change
 	onset := q.At.Add(-time.Duration((e.Ago + e.Seconds) * float64(time.Second)))
 	for _, c := range slices.Backward(q.Changes) {
-		concerns := c.Of == OfTopicNamed(e.Resource) || c.Of == OfAllBrokers || c.Of == fmt.Sprint("broker ", e.Node)
+		concerns := c.Of == OfTopicNamed(e.Resource) || c.Of == OfAllBrokers || c.Of == OfBrokerID(e.Node)
 		if before := onset.Sub(c.At); concerns && slices.Contains(rejectingConfigs[e.Error], c.Setting) && before >= -lag &&
 			before <= changeWindow {
 			return &c
@@ -77,7 +78,7 @@ func explains(d report.Denial, e *report.Errors) bool {
 		d.Type != "Group" && !slices.Contains([]string{"Produce", "FetchConsumer", "Metadata", "ListOffsets"}, e.Request))
 }
 
-func (q *inquiry) addDenials(f *Finding, denials []report.Denial) {
+func (q *inquiry) addDenials(f *draft, denials []report.Denial) {
 	d := denials[0]
 	var principals, others []string
 	for _, one := range denials {
@@ -100,7 +101,8 @@ func (q *inquiry) addDenials(f *Finding, denials []report.Denial) {
 	}
 	if !d.Changed.IsZero() {
 		onset := d.Changed.Add(time.Duration(d.SecondsBefore * float64(time.Second)))
-		f.Evidence["aclChanged"], f.Since = d.Changed.UTC().Format(time.RFC3339), &onset
+		f.suspected, f.Since = true, &onset
+		f.Evidence["aclChanged"] = d.Changed.UTC().Format(time.RFC3339)
 	}
 	f.Advice = "If the principal needs access, grant it. This command lists the ACLs that apply:"
 	switch d.Cause {
@@ -112,7 +114,7 @@ func (q *inquiry) addDenials(f *Finding, denials []report.Denial) {
 	}
 	if d.Principal == "User:ANONYMOUS" && d.Cause != report.FirstACL && d.ACL == nil {
 		f.Sentence += "; the client has not authenticated: it presented no client certificate, or uses a listener without authentication"
-		f.Evidence["step"] = report.StepAuthenticate
+		f.Failure.Step = report.StepAuthenticate
 		f.Advice = "Check the client's keystore, security.protocol and port; ssl.client.auth=requested admits a client without a " +
 			"certificate. An ACL for User:ANONYMOUS would apply to every unauthenticated client. This command lists the ACLs that apply:"
 	}

@@ -1,9 +1,9 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"tidemark/internal/diagnosis/report"
@@ -114,10 +114,10 @@ func (a *Answer) AddDials(dials []Dial, from DialOrigin) {
 				f.Severity = Warning
 				f.Advice = "Other hosts use this listener, so ignore this if no client runs here. " + f.Advice
 			}
-			a.Findings, a.Healthy = append(a.Findings, f), a.Healthy && elsewhere
+			a.Findings, a.Healthy = append(a.Findings, f.render()), a.Healthy && elsewhere
 		}
 	}
-	sortFindings(a.Findings)
+	slices.SortStableFunc(a.Findings, func(x, y Finding) int { return cmp.Compare(x.rank(), y.rank()) })
 	if headline, found := headlineOf(a.Findings); found {
 		a.Sentence = headline
 	}
@@ -126,7 +126,7 @@ func (a *Answer) AddDials(dials []Dial, from DialOrigin) {
 // runsBroker reports whether a broker advertises the host name.
 func (a *Answer) runsBroker(hostname string) bool {
 	return hostname != "" && slices.ContainsFunc(a.Advertised, func(at Address) bool {
-		return !isLoopback(at.Address) && (strings.HasPrefix(at.Address, hostname+":") || strings.HasPrefix(at.Address, hostname+"."))
+		return !isLoopback(at.Address) && isOnHost(at.Address, hostname)
 	})
 }
 
@@ -138,22 +138,16 @@ func dialedBrokers(list []Dial) string {
 	return nodeList("broker", ids)
 }
 
-// dialCauses are the findings that account for a failed connection to their broker.
-var dialCauses = []Code{CodeBrokerDown, CodeBrokerPaused, CodeBrokerStarting, CodeBrokerUnreachable, CodeBrokerFenced,
-	CodeBrokerStopping, CodeBrokerRefuses, CodeBrokerSuperseded, CodeConnectionsFull, CodeCertificateExpired, CodeAdvertisedAddress,
-	CodeNodeIsolated, CodeClientNetwork, CodeNetwork}
-
 // attachDial adds a failure to the finding that explains it, and reports whether there is one.
 func (a *Answer) attachDial(d Dial) bool {
 	for i := range a.Findings {
 		f := &a.Findings[i]
-		listener, _ := f.Evidence["listener"].(string)
-		blamed := f.Culprit == Culprit{OfBroker, strconv.Itoa(int(d.Broker))} || f.Culprit == Culprit{OfSetting, "advertised.listeners"}
-		if blamed && slices.Contains(dialCauses, f.Code) && (listener == "" || d.Listener == "" || listener == d.Listener) {
-			if f.Evidence == nil {
-				f.Evidence = map[string]any{}
-			}
-			f.attach("fromThisHost", d.describe(), false)
+		about := f.subject()
+		blamesBroker := f.Culprit.Kind == OfBroker && slices.Contains(about.Nodes, d.Broker)
+		blamed := blamesBroker || about.Setting == "advertised.listeners"
+		sameListener := about.Listener == "" || d.Listener == "" || about.Listener == d.Listener
+		if blamed && sameListener && f.Code.has(failsDials) {
+			f.addDetail("fromThisHost", d.describe())
 			return true
 		}
 	}
@@ -167,7 +161,7 @@ func (d Dial) describe() string {
 	return fmt.Sprintf("%s %s: %s", what, d.Address.Address, d.Error)
 }
 
-func dialFinding(list []Dial, everyBroker bool) Finding {
+func dialFinding(list []Dial, everyBroker bool) draft {
 	d := list[0]
 	var addresses []string
 	for _, one := range list {
@@ -177,19 +171,21 @@ func dialFinding(list []Dial, everyBroker bool) Finding {
 	if d.Listener != "" {
 		on = " on listener " + d.Listener
 	}
-	f := Finding{Code: CodeAddressUnusable, Severity: Critical, Culprit: brokerCulprit(d.Broker), AffectsClients: true,
-		Sentence: fmt.Sprintf("Clients on this host cannot use %s%s: %s.", dialedBrokers(list), on,
+	f := draft{Code: CodeAddressUnusable, Severity: Critical, Culprit: brokerCulprit(d.Broker), AffectsClients: true,
+		Sentence: fmt.Sprintf("Clients on this host cannot use %s%s: %s", dialedBrokers(list), on,
 			strings.TrimSuffix(d.describe(), ".")),
-		Evidence: map[string]any{"step": d.Step, "errno": d.Errno, "error": d.Error, "listener": d.Listener,
+		About: Subject{Listener: d.Listener},
+		Evidence: map[string]any{"error": d.Error, "listener": d.Listener,
 			"addresses": wordList(addresses)},
 		Advice: d.advice()}
+	f.failedAt(d.Step, d.Errno)
 	switch {
 	case d.Errno == "EMFILE" || d.Errno == "ENFILE" || d.Errno == "EADDRNOTAVAIL":
-		f.Severity, f.Culprit = Warning, Culprit{OfHost, "local"}
+		f.Severity, f.Culprit = Warning, named(OfHost, "local")
 	case everyBroker && d.Step == StepPayload:
-		f.Culprit = Culprit{OfHost, "local"}
+		f.Culprit = named(OfHost, "local")
 	case everyBroker && d.Step != StepTLS && d.Step != StepAuthenticate:
-		f.Culprit = Culprit{OfSetting, "advertised.listeners"}
+		f.Culprit = named(OfSetting, "advertised.listeners")
 	}
 	return f
 }

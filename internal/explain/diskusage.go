@@ -13,17 +13,17 @@ import (
 func addDiskUsage(q *inquiry) {
 	for _, n := range q.Nodes {
 		for _, d := range n.Dirs {
-			i := slices.IndexFunc(q.findings, func(f Finding) bool {
-				return (f.Code == CodeDiskFull || f.Code == CodeDiskFilling) && f.Culprit.ID == fmt.Sprintf("%d:%s", n.ID, d.Path)
+			i := slices.IndexFunc(q.findings, func(f draft) bool {
+				return (f.Code == CodeDiskFull || f.Code == CodeDiskFilling) && f.Culprit.is(diskCulprit(n.ID, d.Path))
 			})
 			if i < 0 {
 				continue
 			}
 			f := &q.findings[i]
 			if d.Shortage == model.QuotaExceeded {
-				f.Evidence["errno"] = "EDQUOT"
+				f.Failure.Errno = "EDQUOT"
 			} else if d.Shortage != "" {
-				f.Evidence["errno"] = "ENOSPC"
+				f.Failure.Errno = "ENOSPC"
 			}
 			logs, used := logBytesOnDisk(n, d), int64(d.Total)-int64(d.Free)
 			if d.LogBytes != nil && shortageSuffix(d.Shortage) == "" && logs < used/2 {

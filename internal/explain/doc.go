@@ -3,6 +3,16 @@
 //
 // It has no rules of replication: no decision may depend on a Finding.
 //
+// Rules detect faults as drafts, which have a typed culprit, subject, failure and harm. Further rules join symptoms and
+// causes to them (see stages), and render.go then turns each draft into a Finding.
+//
+// # Adding a finding
+//
+//  1. Add the measurement to package report. Classify an error where it occurs, as a report.Cause or another typed field.
+//  2. Add a Code and its row in codeTable, and regenerate the reference.
+//  3. Write a rule that passes a draft to inquiry.add. List it in detectFaults if it can explain failing requests or lagging
+//     replicas, and otherwise in detectConditions.
+//
 // # Invariants
 //
 //  1. Equal evidence gives equal findings.
@@ -10,5 +20,6 @@
 //  3. A cause is reported once, however many partitions show it: a symptom belongs to one finding.
 //  4. What no node reported is unknown, never healthy.
 //  5. A symptom without a known cause is a finding. A risk never changes the health verdict.
+//  6. Rewording a message changes no diagnosis. Rules read facts, never text; wording_test.go enforces it.
 //  7. The headline is never "All is well" above a finding that reports affected clients (affected.go).
 package explain

@@ -3,7 +3,6 @@ package explain
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"tidemark/internal/diagnosis/report"
@@ -14,15 +13,15 @@ const recoverAdvice = "If the original disks exist, mount them and restart these
 	"tidemark quorum recover on the one with the longest metadata log. Do not format or wipe that one."
 
 // addEmptyDisks names the voters that run without the metadata log with which they joined the quorum. They cannot vote.
-func (q *inquiry) addEmptyDisks(f *Finding, majority int) {
+func (q *inquiry) addEmptyDisks(f *draft, majority int) {
 	var ids []model.BrokerID
-	var names, disks []string
+	var disks []string
 	for _, v := range q.Image.Voters {
 		n := cmp.Or(q.Nodes[v.ID], q.Unserved[v.ID])
 		if n == nil || n.MetadataLog == nil || !n.MetadataLog.Empty || v.ID == q.Asker {
 			continue
 		}
-		ids, names = append(ids, v.ID), append(names, strconv.Itoa(int(v.ID)))
+		ids = append(ids, v.ID)
 		disks = append(disks, fmt.Sprintf("%d:%s", v.ID, n.MetadataLog.Path))
 	}
 	if len(ids) == 0 {
@@ -32,7 +31,8 @@ func (q *inquiry) addEmptyDisks(f *Finding, majority int) {
 		}
 		return
 	}
-	f.Culprit.ID, f.Evidence["emptyDirectories"] = strings.Join(names, ","), strings.Join(disks, ", ")
+	f.Culprit = controllerCulprit(ids...)
+	f.Evidence["emptyDirectories"] = strings.Join(disks, ", ")
 	f.Sentence += fmt.Sprintf("; %s restarted with an empty metadata directory (%s) and cannot vote", nodeList("controller", ids),
 		wordList(disks))
 	if len(q.Image.Voters)-len(ids) < majority {

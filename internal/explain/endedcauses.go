@@ -3,7 +3,6 @@ package explain
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"tidemark/internal/diagnosis/report"
@@ -14,10 +13,7 @@ import (
 const refusalMargin = 2 * time.Minute
 
 // addLastRefusal adds the failed handshakes that preceded a node's exit. They also kept it from passing on its fatal error.
-func (q *inquiry) addLastRefusal(id model.BrokerID, f *Finding) {
-	if f.Evidence["exitReason"] != nil {
-		return
-	}
+func (q *inquiry) addLastRefusal(id model.BrokerID, f *draft) {
 	window := refusalMargin
 	if at, ok := q.Away[id]; ok {
 		window += q.At.Sub(at)
@@ -30,7 +26,8 @@ func (q *inquiry) addLastRefusal(id model.BrokerID, f *Finding) {
 			slices.ContainsFunc(q.allLinks, func(o report.Link) bool { return o.From == l.From && o.Contact == report.Refuses }) {
 			continue
 		}
-		if witnesses = addOnce(witnesses, l.From); last == nil || l.LastRefusal.Ago < last.Ago {
+		witnesses = addOnce(witnesses, l.From)
+		if last == nil || l.LastRefusal.Ago < last.Ago {
 			last = l.LastRefusal
 		}
 	}
@@ -38,8 +35,9 @@ func (q *inquiry) addLastRefusal(id model.BrokerID, f *Finding) {
 		return
 	}
 	f.Sentence += fmt.Sprintf("; when it last ran, its handshakes with %s failed (%s)", nodeList("node", witnesses), last.Error)
-	f.Evidence["refusal"], f.Evidence["step"], f.Never = last.Error, last.Step, true
-	f.Advice = "Fix the cause of the failed handshakes first, then start the node. " + handshakeAdvice(last.Step, last.Error)
+	f.Evidence["refusal"], f.Failure.Step, f.Never = last.Error, last.Step, true
+	f.Advice = "Fix the cause of the failed handshakes first, then start the node. " +
+		handshakeAdvice(last.Step, handshakeCause(last.Cause, last.Error))
 }
 
 // responseDelay is how long after a failed remote read the client may get its error.
@@ -69,6 +67,6 @@ func followsEndedTierFault(n *report.Node, e *report.Errors) bool {
 
 // hasRegainedMinISR reports whether writes were rejected for an ISR that has grown since.
 func (q *inquiry) hasRegainedMinISR(e *report.Errors) bool {
-	return strings.HasPrefix(e.Error, "NOT_ENOUGH_REPLICAS") && e.Ago >= 1 && q.Image.Topics.ByName[e.Resource] != nil &&
+	return isUnderMinISRError(e) && e.Ago >= 1 && q.Image.Topics.ByName[e.Resource] != nil &&
 		!slices.ContainsFunc(q.partitions, func(p Placed) bool { return p.TP.Topic == e.Resource && p.UnderMinISR })
 }

@@ -119,3 +119,13 @@ func classOf(e *report.Errors) errorClass {
 	}
 	return failure // an unknown code is never ignored
 }
+
+// isEviction reports whether the errors mean that a consumer was removed from its group.
+func isEviction(e *report.Errors) bool {
+	return e.Error == "UNKNOWN_MEMBER_ID" || e.Error == "ILLEGAL_GENERATION" || e.Error == "FENCED_MEMBER_EPOCH"
+}
+
+// isFencing reports whether the errors mean that a producer has an old epoch.
+func isFencing(e *report.Errors) bool {
+	return e.Error == "PRODUCER_FENCED" || e.Error == "INVALID_PRODUCER_EPOCH"
+}

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -77,6 +78,8 @@ type Change struct {
 	User, ClientID, Host   string            `json:",omitempty"` // of a quota or a credential
 	TopicID                model.TopicID     `json:",omitzero"`  // of a deleted topic
 	OldVersion, NewVersion string            `json:",omitempty"`
+
+	settings []string // that a restart changed; Setting lists the first few
 }
 
 // Placed is a partition's metadata with its name and ISR requirements.
@@ -99,6 +102,9 @@ func (p *Placed) minimum() model.ISRMinimum {
 
 // OfAllBrokers is Change.Of for a setting of the whole cluster.
 const OfAllBrokers = "all brokers"
+
+// OfBrokerID is Change.Of for one broker.
+func OfBrokerID(id model.BrokerID) string { return fmt.Sprint("broker ", id) }
 
 // OfTopicNamed is Change.Of for a setting of a topic.
 func OfTopicNamed(topic string) string { return "topic " + topic }

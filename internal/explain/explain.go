@@ -58,16 +58,18 @@ func Explain(e *Evidence, s Scope) Answer {
 	if v, ok := q.healthReports().Slow(); ok {
 		q.slow = &v
 	}
-	for _, rule := range rules {
-		rule(q)
+	for _, stage := range stages {
+		for _, rule := range stage {
+			rule(q)
+		}
 	}
 	markAffected(q.findings)
 	sortFindings(q.findings)
-	a := Answer{Findings: append([]Finding{}, q.findings...), Copying: q.copying(), Faults: e.Faults(), Symptoms: q.observed,
+	a := Answer{Findings: renderAll(q.findings), Copying: q.copying(), Faults: e.Faults(), Symptoms: q.observed,
 		Unknown: slices.Concat(q.unknown(), q.uncheckedTransactions(), q.pendingLookups()), Links: q.allLinks,
 		Bootstrap: q.bootstrapAddress()}
 	a.ReplicationLinks, a.Advertised, a.ClusterID = q.replicationLinks(), q.advertised(), e.ClusterID
-	a.Sentence, a.Healthy = q.verdict()
+	a.Sentence, a.Healthy = q.verdict(a.Findings)
 	if e.HideConfigValues {
 		for i := range a.Findings {
 			a.Findings[i].HideConfigValues()
@@ -89,8 +91,12 @@ func (q *inquiry) copying() []Copying {
 	return slices.DeleteFunc(q.Copying(), func(c Copying) bool { return !wanted[way{c.Leader, c.To}] })
 }
 
-// rules run in order. Root causes come first, so that they claim symptoms before the generic rules do.
-var rules = []func(*inquiry){
+// stages run in order, and so do their rules. Each detection is followed by a join; render.go then writes the findings.
+var stages = [][]func(*inquiry){detectFaults, joinSymptoms, detectConditions, joinFindings, joinCauses}
+
+// detectFaults finds what can make requests fail or wait. Root causes come first, so that they claim the lagging replicas
+// before the generic rules do, and a later rule adds to a node's finding instead of reporting the node again.
+var detectFaults = []func(*inquiry){
 	// Faults that are located by comparing witnesses, and that make healthy nodes look faulty.
 	checkIsolation, checkStalledDisks, checkPauses, checkSharedAddresses, checkLinks, checkNodeAuthorization, checkSuperseded,
 	checkClientNetwork,
@@ -102,20 +108,30 @@ var rules = []func(*inquiry){
 	checkSlowDisks, checkSlowLinks, checkDemotions, checkReassignments, checkLinkLimits, checkFollowers, checkOfflinePartitions,
 	checkDegraded, checkProduceLatency, checkClientAddresses, checkUnreachedLeaders,
 	checkInternalTopics, checkConfigDrift, checkTieredStorage, checkMirrors,
-	// What clients experience. It joins a cause from above, or is a finding of its own.
+}
+
+// joinSymptoms adds what clients experience to the fault that explains it. A symptom without one becomes a finding.
+var joinSymptoms = []func(*inquiry){
 	checkShareState, checkShareGroups,
 	checkRebalances, checkSharedTransactionalIDs, checkErrors, checkLatency, checkStalledGroups, checkReadiness,
+}
+
+// detectConditions finds past events, risks and notes. It follows joinSymptoms, so that none is blamed for failing requests.
+var detectConditions = []func(*inquiry){
 	checkClientQuotas, checkClockSkew, checkTrustedTime, checkUncleanElections, checkLostRecords, checkRecreatedPartitions,
 	checkOlderDirectories, checkBestLogElections, checkTransactions, checkPartialCommits, checkTransactionFlushing,
-	// Risks and notes.
 	checkSafetyRules, checkMinRacks,
 	checkCrashLoops, checkSlowGroups, checkDiskSpace, checkInternalReplication, checkRackSpread, checkHotPartitions, checkEmptyBrokers,
 	checkStrays, checkThrottleConfigs, checkMinISR, checkLeaderBalance, checkCPU,
 	checkHTTPExposure, checkSuddenRetention, checkDeletedTopics,
-	checkSlowLookups, checkClientRates, dropScheduledJobs, joinNetworkSymptoms,
-	// Details that any finding may have.
-	addFileErrors, addProbeFailures, addBoundAddresses, addDiskUsage, nameSuspects,
+	checkSlowLookups,
 }
+
+// joinFindings merges findings about clients into the finding that explains their behaviour.
+var joinFindings = []func(*inquiry){checkClientRates, dropScheduledJobs, joinNetworkSymptoms}
+
+// joinCauses adds the failed step, the system error and the preceding change to any finding. It adds and removes none.
+var joinCauses = []func(*inquiry){addFileErrors, addProbeFailures, addBoundAddresses, addDiskUsage, nameSuspects}
 
 // inquiry holds the state of one Explain call.
 type inquiry struct {
@@ -123,7 +139,7 @@ type inquiry struct {
 	scope         Scope
 	partitions    []Placed // in the scope
 	symptoms      []*symptom
-	findings      []Finding
+	findings      []draft
 	wronglyFenced map[model.BrokerID]bool // brokers fenced because the controller is slow or unreachable
 
 	allLinks     []report.Link
@@ -301,25 +317,16 @@ func count(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// add records a finding with the symptoms that it explains. Their impact is appended to the sentence and
-// the evidence, and sets the default severity.
-func (q *inquiry) add(f Finding, of []*symptom) {
-	im := impactOf(of)
+// add records a finding with the symptoms that it explains. Their impact sets the default severity.
+func (q *inquiry) add(f draft, of []*symptom) {
+	f.harm.impact = impactOf(of)
 	if f.Severity == "" {
-		f.Severity = im.severity()
+		f.Severity = f.harm.severity()
 	}
-	if text := im.String(); text != "" {
-		f.Sentence += ": " + text
+	if len(of) > 0 {
+		f.About.Partitions, f.About.Partition = f.harm.partitions, of[0].p.TP
 	}
-	f.Sentence += "."
-	if f.Evidence == nil {
-		f.Evidence = map[string]any{}
-	}
-	if im.partitions > 0 {
-		f.Evidence["partitions"] = im.partitions
-		f.Evidence["example"] = of[0].p.TP.String()
-		f.Evidence["underMinIsr"], f.Evidence["offline"] = im.underMin, im.offline
-	}
+	f.initEvidence()
 	switch {
 	case f.Since == nil:
 		f.Since = q.since(of)
@@ -327,8 +334,9 @@ func (q *inquiry) add(f Finding, of []*symptom) {
 	case f.Since.IsZero(): // unknown; the symptoms may predate this cause
 		f.Since = nil
 	}
-	if c := q.lastChange(&f, of); c != "" {
-		f.Evidence["changed"] = c
+	if c := q.lastChange(&f, of); c != nil {
+		f.suspected = true
+		f.Evidence["changed"] = describeChange(*c)
 	}
 	q.findings = append(q.findings, f)
 }

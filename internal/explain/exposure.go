@@ -20,7 +20,7 @@ func checkHTTPExposure(q *inquiry) {
 		return
 	}
 	const setting = "tidemark.http.authorization.enable"
-	q.addRisk(Finding{Code: CodeHTTPExposed, Culprit: Culprit{OfSetting, setting}, Never: true,
+	q.addRisk(draft{Code: CodeHTTPExposed, Culprit: named(OfSetting, setting), Never: true,
 		Sentence: fmt.Sprintf("The admin API of %s shows topic names, group IDs and configs to its clients, regardless of ACLs",
 			count(len(exposed), "node", "nodes")),
 		Evidence: map[string]any{"nodes": exposed, "address": q.Nodes[exposed[0]].ExposedHTTP},

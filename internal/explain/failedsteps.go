@@ -2,81 +2,77 @@ package explain
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/model"
 )
 
 // keepStep adds the step and the system error that a group's links share, and reports whether they share a step.
-func (g *linkGroup) keepStep(f *Finding) bool {
+func (g *linkGroup) keepStep(f *draft) bool {
 	l := g.links[0]
 	if l.Step == "" || !g.all(func(x report.Link) bool { return x.Step == l.Step }) {
 		return false
 	}
-	if f.Evidence["step"] = l.Step; l.Errno != "" {
-		f.Evidence["errno"] = l.Errno
-	}
+	f.Failure.Step, f.Failure.Errno = l.Step, l.Errno
 	return true
 }
 
-// unavailableCodes are the findings about nodes that do not respond. Their rules know only the class of the failure.
-var unavailableCodes = []Code{CodeBrokerDown, CodeBrokerUnreachable, CodeBrokerRefuses, CodeBrokerPaused, CodeControllerAway,
-	CodeNoController}
-
-// addProbeFailures gives those findings the step and the system error of the probes to their culprits.
+// addProbeFailures gives the findings about unresponsive nodes the step and the system error of the probes to their culprits.
 func addProbeFailures(q *inquiry) {
 	for i := range q.findings {
 		f := &q.findings[i]
-		if !slices.Contains(unavailableCodes, f.Code) || f.Evidence["step"] != nil || f.Evidence["errno"] != nil {
+		if !f.Code.has(unresponsive) || f.Failure.Step != "" || f.Failure.Errno != "" {
 			continue
 		}
-		ids := strings.Split(f.Culprit.ID, ",")
 		g := linkGroup{links: slices.DeleteFunc(slices.Clone(q.allLinks), func(l report.Link) bool {
-			return l.Step == "" || isLookupPending(l) || !slices.Contains(ids, fmt.Sprint(l.To))
+			return l.Step == "" || isLookupPending(l) || !slices.Contains(f.Culprit.Nodes, l.To)
 		})}
 		if len(g.links) == 0 {
 			continue
 		}
-		general := f.Advice
-		if g.addFailedStep(f); f.Code == CodeNoController && !strings.HasPrefix(f.Advice, general) {
-			f.Advice += " " + general
-		}
+		g.addFailedStep(f)
 	}
 }
 
 // addFailedStep is keepStep, and makes the advice specific to the step and the system error.
-func (g *linkGroup) addFailedStep(f *Finding) { // flat switch
+func (g *linkGroup) addFailedStep(f *draft) { // flat switch
 	l := g.links[0]
 	if !g.keepStep(f) {
 		return
 	}
+	advice := ""
 	switch {
 	case l.Step == report.StepResolve && l.Errno == "NXDOMAIN" && f.Code == CodeAdvertisedAddress:
-		f.Advice = "The name in " + l.Address + " does not exist (NXDOMAIN). Restore its DNS record, " +
+		advice = "The name in " + l.Address + " does not exist (NXDOMAIN). Restore its DNS record, " +
 			"or correct advertised.listeners on that broker and restart it."
 	case l.Step == report.StepResolve && f.Code == CodeAdvertisedAddress:
-		f.Advice = "The DNS lookup for " + l.Address + " fails. Check its DNS record and the DNS servers, " +
+		advice = "The DNS lookup for " + l.Address + " fails. Check its DNS record and the DNS servers, " +
 			"or correct advertised.listeners on that broker and restart it."
 	case l.Step == report.StepResolve && l.Errno == "NXDOMAIN":
-		f.Advice = fmt.Sprintf("The name in %s does not exist for node %d (NXDOMAIN). Check the DNS record, and that node's "+
+		advice = fmt.Sprintf("The name in %s does not exist for node %d (NXDOMAIN). Check the DNS record, and that node's "+
 			"/etc/hosts and search domains.", l.Address, l.From)
 	case l.Step == report.StepResolve:
-		f.Advice = fmt.Sprintf("DNS lookups fail on node %d. Check its /etc/resolv.conf, and that its DNS servers respond.", l.From)
+		advice = fmt.Sprintf("DNS lookups fail on node %d. Check its /etc/resolv.conf, and that its DNS servers respond.", l.From)
 	case l.Step == report.StepPayload:
 		f.Sentence += "; small requests get a response, and large ones do not"
-		f.Advice = mtuAdvice
+		advice = mtuAdvice
 	case l.Step == report.StepTLS:
-		f.Advice = "The TLS handshake fails. " + handshakeAdvice(l.Step, l.Error) +
+		advice = "The TLS handshake fails. " + handshakeAdvice(l.Step, handshakeCause(l.Cause, l.Error)) +
 			" Changed keystores and truststores are reloaded within 10 s, without a restart."
 	case l.Step == report.StepAuthenticate:
-		f.Advice = "SASL authentication fails. " + handshakeAdvice(l.Step, l.Error)
+		advice = "SASL authentication fails. " + handshakeAdvice(l.Step, handshakeCause(l.Cause, l.Error))
 	case l.Errno == "EMFILE" || l.Errno == "ENFILE" || l.Errno == "EADDRNOTAVAIL":
-		f.Advice = fmt.Sprintf("Node %d has no free file descriptor or source port (%s). Check its limits.", l.From, l.Errno)
+		advice = fmt.Sprintf("Node %d has no free file descriptor or source port (%s). Check its limits.", l.From, l.Errno)
 	case l.Step == report.StepConnect && slices.Contains([]string{"EHOSTUNREACH", "ENETUNREACH", "EPERM", "EACCES"}, l.Errno):
 		f.Advice += fmt.Sprintf(" Node %d has no permitted route to %s (%s).", l.From, l.Address, l.Errno)
+	}
+	switch {
+	case advice == "":
+	case f.Code == CodeNoController: // the quorum must be restored in any case
+		f.Advice = advice + " " + f.Advice
+	default:
+		f.Advice = advice
 	}
 }
 
@@ -84,11 +80,11 @@ const earlyCertificateAdvice = "The certificate is not yet valid. Compare the cl
 	"and check NTP on both. If they are right, use the previous certificate until the new one is valid."
 
 // handshakeAdvice is the remedy for a failed TLS or SASL handshake between nodes.
-func handshakeAdvice(step report.Step, reason string) string {
+func handshakeAdvice(step report.Step, cause report.Cause) string {
 	switch {
 	case step == report.StepAuthenticate:
 		return "Compare the node's sasl.jaas.config and mechanism for that listener with the credentials that the other nodes accept."
-	case strings.Contains(reason, "isn't valid before"):
+	case cause.Kind == report.CertificateNotYetValid:
 		return earlyCertificateAdvice
 	}
 	return "Check that each certificate is valid, names its host, and is signed by a CA in the other node's truststore."
@@ -108,14 +104,14 @@ func (q *inquiry) takeWidespread(links []report.Link) []report.Link {
 		if len(groups) < 2 && !mutual || 2*len(nodes) <= len(q.Nodes) {
 			continue
 		}
-		f := Finding{Code: CodeNetwork, Severity: Critical, Culprit: Culprit{OfNetwork, "mtu"}, Evidence: g.evidence(), Advice: mtuAdvice,
+		f := draft{Code: CodeNetwork, Severity: Critical, Culprit: named(OfNetwork, "mtu"), Evidence: g.evidence(), Advice: mtuAdvice,
 			Sentence: fmt.Sprintf("The network between %s does not deliver full-size packets", nodeList("node", nodes))}
 		if l := g.links[0]; step == report.StepResolve {
 			f.Culprit, f.Sentence = dnsCulprit, fmt.Sprintf("Host names do not resolve on %s, for example %s (%s)",
 				nodeList("node", nodes), l.Address, l.Error)
 			f.Advice = dnsAdvice
 		}
-		f.Evidence["step"], f.Evidence["errno"] = step, g.links[0].Errno
+		f.failedAt(step, g.links[0].Errno)
 		q.excuse(&g)
 		q.add(f, q.claim(func(s *symptom) bool { return slices.Contains(nodes, s.replica) }))
 		links = slices.DeleteFunc(links, func(l report.Link) bool { return l.Step == step })
@@ -124,7 +120,7 @@ func (q *inquiry) takeWidespread(links []report.Link) []report.Link {
 }
 
 // addLookupFailure corrects the finding for an unreachable broker whose host name does not resolve.
-func (q *inquiry) addLookupFailure(id model.BrokerID, f *Finding) {
+func (q *inquiry) addLookupFailure(id model.BrokerID, f *draft) {
 	links := slices.DeleteFunc(slices.Clone(q.allLinks), func(l report.Link) bool { return l.To != id || l.Step != report.StepResolve })
 	if len(links) > 0 {
 		f.Sentence = fmt.Sprintf("Broker %s is unreachable at %s (%s)", q.brokerLabel(id), links[0].Address, links[0].Error)
@@ -132,9 +128,8 @@ func (q *inquiry) addLookupFailure(id model.BrokerID, f *Finding) {
 	}
 }
 
-// connectionFailure is one reason for which a node closes connections. Reports have only the text of the error.
+// connectionFailure is one reason for which a node closes connections.
 type connectionFailure struct {
-	words  string
 	step   report.Step
 	advice string
 }
@@ -144,38 +139,40 @@ const (
 	stepRequest report.Step = "request"
 )
 
-const unencryptedAlert = "TLS handshake failed: local error: tls: bad record MAC"
-
-// connectionFailures are tried in order.
-var connectionFailures = []connectionFailure{
-	{"security.protocol", report.StepTLS, "Set the client's security.protocol to that of the listener, or use another listener."},
-	{"rejected this node's certificate", report.StepTLS, "The client does not trust this node's certificate. Check that it names " +
-		"the advertised host, that the client's truststore has its CA, and the client's clock."},
-	// OpenSSL sends its alert unencrypted when it rejects a certificate in TLS 1.3.
-	{unencryptedAlert, report.StepTLS, "The client has most likely rejected this node's certificate. Check that it names the " +
+var connectionFailures = map[report.CauseKind]connectionFailure{
+	report.WrongSecurityProtocol: {report.StepTLS, "Set the client's security.protocol to that of the listener, " +
+		"or use another listener."},
+	report.NodeCertificateRejected: {report.StepTLS, "The client does not trust this node's certificate. " +
+		"Check that it names the advertised host, that the client's truststore has its CA, and the client's clock."},
+	report.UnencryptedAlert: {report.StepTLS, "The client has most likely rejected this node's certificate. Check that it names the " +
 		"advertised host, that the client's truststore has its CA, and the client's clock."},
-	// Package x509 reports "has expired or is not yet valid: current time T is before T", or "is after T".
-	{" is before ", report.StepTLS, earlyCertificateAdvice},
-	{"the client's certificate", report.StepTLS, "Renew the client's certificate, or add its CA to this node's truststore."},
-	{"TLS handshake failed", report.StepTLS, "Compare the client's certificate, TLS versions and cipher suites with the listener's."},
-	{"SASL session expired", report.StepAuthenticate, "Upgrade the client so that it re-authenticates, or check its token refresh."},
-	{"SASL mechanism", report.StepAuthenticate, "Set the client's sasl.mechanism to one that the listener enables."},
-	{"OAUTHBEARER authentication failed", report.StepAuthenticate, "Check the token's issuer, audience, expiry and signing key, " +
+	report.CertificateNotYetValid: {report.StepTLS, earlyCertificateAdvice},
+	report.ClientCertificateRejected: {report.StepTLS,
+		"Renew the client's certificate, or add its CA to this node's truststore."},
+	report.TLSFailed: {report.StepTLS,
+		"Compare the client's certificate, TLS versions and cipher suites with the listener's."},
+	report.SessionExpired: {report.StepAuthenticate,
+		"Upgrade the client so that it re-authenticates, or check its token refresh."},
+	report.WrongMechanism: {report.StepAuthenticate, "Set the client's sasl.mechanism to one that the listener enables."},
+	report.TokenRejected: {report.StepAuthenticate, "Check the token's issuer, audience, expiry and signing key, " +
 		"and the clocks of the broker and the identity provider."},
-	{"authentication failed", report.StepAuthenticate, "Correct the client's user name or password, or restore its credential."},
-	{"SASL", report.StepAuthenticate, "Check the client's security.protocol and SASL settings."},
-	{"max.connections.per.ip", stepAccept, "Check the client for a connection leak, or raise max.connections.per.ip."},
-	{"connection_creation_rate", stepAccept, "Make the client reuse its connections, or raise its connection_creation_rate quota."},
-	{"not reading its responses", stepRequest, "Check whether the client is suspended or overloaded, or lower its fetch.max.bytes."},
-	{"outside the allowed range", stepRequest, "Lower the client's max.request.size, or raise socket.request.max.bytes."},
+	report.CredentialsRejected: {report.StepAuthenticate, "Correct the client's user name or password, or restore its credential."},
+	report.SASLFailed:          {report.StepAuthenticate, "Check the client's security.protocol and SASL settings."},
+	report.ConnectionsPerIP:    {stepAccept, "Check the client for a connection leak, or raise max.connections.per.ip."},
+	report.ConnectionRate:      {stepAccept, "Make the client reuse its connections, or raise its connection_creation_rate quota."},
+	report.ResponsesUnread:     {stepRequest, "Check whether the client is suspended or overloaded, or lower its fetch.max.bytes."},
+	report.RequestSize:         {stepRequest, "Lower the client's max.request.size, or raise socket.request.max.bytes."},
 }
 
 // failureOf returns the zero value for an unknown reason.
 func failureOf(e *report.Errors) connectionFailure {
-	if i := slices.IndexFunc(connectionFailures, func(c connectionFailure) bool { return strings.Contains(e.Message, c.words) }); i >= 0 {
-		return connectionFailures[i]
-	}
-	return connectionFailure{}
+	return connectionFailures[causeOf(e).Kind]
+}
+
+// failAlike reports whether connections were closed for the same reason, or both for an unknown one.
+func failAlike(a, b *report.Errors) bool {
+	bothUnknown := failureOf(a).step == "" && failureOf(b).step == ""
+	return bothUnknown || causeOf(a).Kind == causeOf(b).Kind
 }
 
 // resourceType is what a failed request's Resource names, or "" if that depends on the request.
@@ -192,55 +189,42 @@ func resourceType(e *report.Errors) string {
 	return resourceWords[deniedTypes[e.Error]]
 }
 
-// fileErrors has the system errors of file operations, by the text that Go gives them.
-var fileErrors = []struct{ words, errno, advice string }{
-	{"read-only file system", "EROFS", "The file system is read-only (EROFS), which the kernel does after I/O errors. " +
-		"Check the kernel log, repair the file system and mount it read-write, then restart the node."},
-	{"permission denied", "EACCES", "The node's user lacks permission (EACCES); the disk is not at fault. " +
-		"Restore the owner and mode of that path, then restart the node."},
-	{"operation not permitted", "EPERM", "The operation is not permitted (EPERM). Check the path for the immutable attribute " +
-		"(lsattr) and for a security policy, then restart the node."},
-	{"input/output error", "EIO", "The device reports I/O errors (EIO). Check the kernel log, replace or repair the disk, " +
-		"then restart the node."},
-	{"structure needs cleaning", "EUCLEAN", "The file system is corrupt (EUCLEAN). Stop the node and repair it, or replace the disk."},
-	{"stale file handle", "ESTALE", "The network file system has lost the file (ESTALE). Mount it again, then restart the node."},
-	{"too many open files", "EMFILE", "Raise the open file limit (EMFILE; LimitNOFILE=, ulimit -n) to 100000 and restart the node."},
-	{"no space left on device", "ENOSPC", "Free up space or inodes on that file system (ENOSPC)."},
-	{"disk quota exceeded", "EDQUOT", "Raise the disk quota of the node's user or project (EDQUOT)."},
-	{"file too large", "EFBIG", "Raise the file size limit (EFBIG; LimitFSIZE=, ulimit -f), or lower segment.bytes, " +
-		"then restart the node."},
-	{"no such file or directory", "ENOENT", "The path is gone (ENOENT). Check that its volume is mounted, and that no other " +
-		"program removes files there, then restart the node."},
+// fileRemedies has the advice for each system error of a file operation.
+var fileRemedies = map[string]string{
+	"EROFS": "The file system is read-only (EROFS), which the kernel does after I/O errors. " +
+		"Check the kernel log, repair the file system and mount it read-write, then restart the node.",
+	"EACCES": "The node's user lacks permission (EACCES); the disk is not at fault. " +
+		"Restore the owner and mode of that path, then restart the node.",
+	"EPERM": "The operation is not permitted (EPERM). Check the path for the immutable attribute " +
+		"(lsattr) and for a security policy, then restart the node.",
+	"EIO": "The device reports I/O errors (EIO). Check the kernel log, replace or repair the disk, " +
+		"then restart the node.",
+	"EUCLEAN": "The file system is corrupt (EUCLEAN). Stop the node and repair it, or replace the disk.",
+	"ESTALE":  "The network file system has lost the file (ESTALE). Mount it again, then restart the node.",
+	"EMFILE":  "Raise the open file limit (EMFILE; LimitNOFILE=, ulimit -n) to 100000 and restart the node.",
+	"ENOSPC":  "Free up space or inodes on that file system (ENOSPC).",
+	"EDQUOT":  "Raise the disk quota of the node's user or project (EDQUOT).",
+	"EFBIG": "Raise the file size limit (EFBIG; LimitFSIZE=, ulimit -f), or lower segment.bytes, " +
+		"then restart the node.",
+	"ENOENT": "The path is gone (ENOENT). Check that its volume is mounted, and that no other " +
+		"program removes files there, then restart the node.",
 }
-
-// fileFindings quote the error of a file operation. The value is whether their own advice is already specific.
-var fileFindings = map[Code]bool{CodeDirOffline: false, CodeBrokerDown: false, CodeControllerAway: false, CodeCrashLoop: false,
-	CodeAppendFailed: false, CodeReplicaOffline: true, CodeFilesWait: true, CodeCertificateRejected: true, CodeNodeNotReady: true,
-	CodeBrokerFenced: true, CodeReplicasBehind: true}
-
-var fileOperation = regexp.MustCompile(
-	`\b(open|p?read|p?write|fallocate|unlink|f?sync|fdatasync|mkdir|rename|remove|truncate|stat)(?:at)? /`)
 
 // addFileErrors keeps the system error and the operation of a failed file access, and gives the remedy for that error.
 func addFileErrors(q *inquiry) {
 	for i := range q.findings {
 		f := &q.findings[i]
-		specific, quotes := fileFindings[f.Code]
-		if !quotes {
+		cause := f.Failure.File
+		remedy, known := fileRemedies[cause.Errno]
+		if !known {
 			continue
 		}
-		text := fmt.Sprint(f.Sentence, " ", f.Evidence["error"], " ", f.Evidence["why"], " ", f.Evidence["notReady"])
-		for _, e := range fileErrors {
-			if !strings.Contains(text, e.words) {
-				continue
-			}
-			if f.Evidence["errno"] = e.errno; !specific {
-				f.Advice = e.advice
-			}
-			if m := fileOperation.FindStringSubmatch(text); m != nil {
-				f.Evidence["operation"] = m[1]
-			}
-			break
+		f.Failure.Errno = cause.Errno
+		if cause.Operation != "" {
+			f.Evidence["operation"] = cause.Operation
+		}
+		if f.Code.has(fileErrorAdvice) {
+			f.Advice = remedy
 		}
 	}
 }

@@ -1,9 +1,6 @@
 package explain
 
 import (
-	"cmp"
-	"maps"
-	"slices"
 	"time"
 
 	"tidemark/internal/diagnosis/report"
@@ -11,7 +8,7 @@ import (
 )
 
 // Finding is one root cause, reported once however many partitions it affects. /v1/explain and the CLI
-// expose its JSON form.
+// expose its JSON form. It is output: the rules work on a draft.
 type Finding struct {
 	Code     Code     `json:"code"`
 	Severity Severity `json:"severity"`
@@ -33,21 +30,25 @@ type Finding struct {
 	// note, where the cluster behaves as configured.
 	AffectsClients bool `json:"affectsClients,omitempty"`
 
-	errors  []*report.Errors // the client errors that it reports
-	hosts   []string         // of the clients that it is about, if the evidence names none
-	brokers []model.BrokerID // whose symptoms it explains, if the culprit names no broker
+	// About is the subject in a form that programs can compare. It is nil in the answers of 0.4 and earlier.
+	About *Subject `json:"about,omitempty"`
 }
 
-// HideConfigValues removes what a principal without DESCRIBE_CONFIGS must not see. It does not
-// modify the evidence map, which may be shared.
-func (f *Finding) HideConfigValues() {
-	f.Evidence = maps.Clone(f.Evidence)
-	for _, key := range []string{"changed", "values", "message"} {
-		delete(f.Evidence, key)
-	}
-	if f.Code == CodeConfigMismatch {
-		f.Command = ""
-	}
+// Subject is what a finding is about. A field is zero if it does not apply.
+type Subject struct {
+	// Nodes are those of the culprit: a node, several controllers, the owner of a disk, or the ends of a link.
+	Nodes []model.BrokerID `json:"nodes,omitempty"`
+	// Setting is the config that is the culprit, or the quota that throttles a client.
+	Setting  string `json:"setting,omitempty"`
+	Listener string `json:"listener,omitempty"`
+	// Partitions counts the affected partitions, and Partition is one of them.
+	Partitions int                  `json:"partitions,omitempty"`
+	Partition  model.TopicPartition `json:"-"`
+	// User and ClientID are the entity of a quota.
+	User     string `json:"user,omitempty"`
+	ClientID string `json:"clientId,omitempty"`
+	// Hosts are those of the clients.
+	Hosts []string `json:"-"`
 }
 
 // Severity ranks the impact of a finding.
@@ -109,21 +110,4 @@ type Answer struct {
 	// Advertised lists the addresses of the active brokers. The CLI connects to them, and adds the results as Dials.
 	Advertised []Address `json:"advertised,omitempty"`
 	Dials      []Dial    `json:"dials,omitempty"`
-}
-
-// rank orders findings by severity. Warnings that already affect partitions come before other warnings,
-// and risks before other notes.
-func (f *Finding) rank() int {
-	n := 3 * slices.Index([]Severity{Critical, Warning, Note}, f.Severity)
-	if f.Severity == Note && f.AffectsClients {
-		return n - 1
-	}
-	if f.Severity == Warning && f.Evidence["partitions"] == nil || f.Severity == Note && !f.Risk {
-		n++
-	}
-	return n
-}
-
-func sortFindings(list []Finding) {
-	slices.SortStableFunc(list, func(a, b Finding) int { return cmp.Compare(a.rank(), b.rank()) })
 }

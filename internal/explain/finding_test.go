@@ -446,7 +446,8 @@ func moving(e *Evidence, c report.Copy) {
 func TestMoveInNumbers(t *testing.T) {
 	e := cluster(map[string][][]model.BrokerID{"t": {{1, 2, 3}}})
 	moving(e, report.Copy{To: 3, Partitions: 1, Bytes: 1000, Gained: 1000, Seconds: 10, Written: 50})
-	if f := explained(t, e, Scope{}).Findings[0]; f.ETASeconds == nil || *f.ETASeconds != 10 || f.Evidence["bytesPerSecond"] != int64(150) {
+	f := explained(t, e, Scope{}).Findings[0]
+	if f.ETASeconds == nil || *f.ETASeconds != 10 || f.Evidence["bytesPerSecond"] != int64(150) {
 		t.Errorf("%+v", f)
 	}
 	e = cluster(map[string][][]model.BrokerID{"t": {{1, 2, 3}}})

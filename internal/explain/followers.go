@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
 	"tidemark/internal/diagnosis/replicastate"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/model"
 )
 
@@ -29,7 +28,7 @@ func checkLogDirs(q *inquiry) {
 			if len(of) == 0 && !q.dirInScope(id, d.ID) {
 				continue
 			}
-			f := Finding{Code: CodeDirOffline, Culprit: Culprit{OfDisk, fmt.Sprintf("%d:%s", id, d.Path)},
+			f := draft{Code: CodeDirOffline, Culprit: diskCulprit(id, d.Path),
 				Sentence: fmt.Sprintf("Log directory %s of broker %d has failed (%s)", d.Path, id, d.Reason),
 				Advice:   "Replace or repair the disk, then restart the broker.", Never: true}
 			if d.Online {
@@ -37,10 +36,13 @@ func checkLogDirs(q *inquiry) {
 				f.Sentence = fmt.Sprintf("Log directory %s of broker %d is full and rejects writes", d.Path, id)
 				f.Sentence += shortageSuffix(d.Shortage)
 				f.Advice, f.Since = shortageAdvice(d.Shortage), &d.FullSince
-				if f.Severity = Critical; !q.leadsIn(id, d.ID) {
+				f.Severity = Critical
+				if !q.leadsIn(id, d.ID) {
 					f.Sentence += "; other brokers lead its partitions"
 					f.Severity = impactOf(of).severity()
 				}
+			} else {
+				f.Failure.File = fileCause(d.Cause, d.Reason)
 			}
 			f.Evidence = map[string]any{"freeBytes": d.Free, "totalBytes": d.Total}
 			if d.Shortage != "" {
@@ -109,28 +111,23 @@ func StillReplicating(causes []replicastate.Cause) bool {
 type findingTemplate struct {
 	code Code
 	// of is the culprit of one symptom. Symptoms with the same culprit are one finding.
-	of      func(s *symptom) Culprit
+	of      func(s *symptom) party
 	text    string // a format that takes the culprit's ID
 	advice  string
 	never   bool
 	copying bool // replication continues, so report bytes, rate and time remaining
 }
 
-func byFollower(s *symptom) Culprit { return brokerCulprit(s.replica) }
-func byLeader(s *symptom) Culprit   { return brokerCulprit(s.p.Leader) }
-func byPath(s *symptom) Culprit     { return pathCulprit(s.p.Leader, s.replica) }
+func byFollower(s *symptom) party { return brokerCulprit(s.replica) }
+func byLeader(s *symptom) party   { return brokerCulprit(s.p.Leader) }
+func byPath(s *symptom) party     { return pathCulprit(s.p.Leader, s.replica) }
 
-// pathCulprit is the network between two brokers.
-func pathCulprit(a, b model.BrokerID) Culprit {
-	return Culprit{OfNetwork, fmt.Sprintf("%d-%d", min(a, b), max(a, b))}
-}
-
-func byFetchers(*symptom) Culprit { return Culprit{OfSetting, "num.replica.fetchers"} }
-func byThrottle(s *symptom) Culprit {
-	if strings.HasPrefix(s.reported.Why, replicastate.OfLeaderQuota) {
-		return Culprit{OfSetting, "leader.replication.throttled.rate"}
+func byFetchers(*symptom) party { return named(OfSetting, "num.replica.fetchers") }
+func byThrottle(s *symptom) party {
+	if followerCause(s.reported).Kind == report.LeaderQuota {
+		return named(OfSetting, "leader.replication.throttled.rate")
 	}
-	return Culprit{OfSetting, followerRate}
+	return named(OfSetting, followerRate)
 }
 
 // causeTemplates has a row for each cause that isn't the state of a broker.
@@ -195,13 +192,12 @@ var causeTemplates = map[replicastate.Cause]findingTemplate{
 // checkFollowers turns the causes that leaders report into findings. It groups them by culprit, so that a slow
 // leader is reported once instead of once per follower.
 func checkFollowers(q *inquiry) {
-	type key struct {
-		code Code
-		who  Culprit
+	type group struct {
+		template findingTemplate
+		culprit  party
+		symptoms []*symptom
 	}
-	groups := map[key][]*symptom{}
-	as := map[key]findingTemplate{}
-	var keys []key
+	var groups []group
 	for _, s := range q.symptoms {
 		if s.claimed || s.p.Leader == model.NoBroker {
 			continue
@@ -211,44 +207,48 @@ func checkFollowers(q *inquiry) {
 		if known, ok := causeTemplates[s.cause()]; ok {
 			b = known
 		}
-		k := key{b.code, b.of(s)}
-		if groups[k] == nil {
-			keys, as[k] = append(keys, k), b
+		culprit := b.of(s)
+		i := slices.IndexFunc(groups, func(g group) bool { return g.template.code == b.code && g.culprit.is(culprit) })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, group{template: b, culprit: culprit})
 		}
 		s.claimed = true
-		groups[k] = append(groups[k], s)
+		groups[i].symptoms = append(groups[i].symptoms, s)
 	}
-	for _, k := range keys {
-		name := k.who.ID
-		if k.who.Kind == OfBroker {
-			id, _ := strconv.Atoi(name)
-			name = q.brokerLabel(model.BrokerID(id))
-		}
-		f := as[k].finding(k.who, name, groups[k])
-		if as[k].copying {
+	for _, g := range groups {
+		f := g.template.finding(g.culprit, g.symptoms)
+		f.Sentence = fmt.Sprintf(g.template.text, q.culpritLabel(g.culprit))
+		if g.template.copying {
 			q.progressOf(func(leader, to model.BrokerID) bool {
-				return slices.ContainsFunc(groups[k], func(s *symptom) bool { return s.p.Leader == leader && s.replica == to })
+				return slices.ContainsFunc(g.symptoms, func(s *symptom) bool { return s.p.Leader == leader && s.replica == to })
 			}).fill(&f)
 		}
-		q.add(f, groups[k])
+		q.add(f, g.symptoms)
 	}
 }
 
-func (b findingTemplate) finding(who Culprit, name string, of []*symptom) Finding {
-	f := Finding{Code: b.code, Culprit: who, Sentence: fmt.Sprintf(b.text, name), Advice: b.advice, Never: b.never,
-		Evidence: map[string]any{}}
+func (b findingTemplate) finding(who party, of []*symptom) draft {
+	f := draft{Code: b.code, Culprit: who, Advice: b.advice, Never: b.never, Evidence: map[string]any{}}
 	if b.code == CodeFlapping && !slices.ContainsFunc(of, func(s *symptom) bool { return !s.reported.InSync }) {
 		f.Severity = Note // it may have been restarted twice
 	}
 	var lag, bytes int64
+	var example *report.Follower
 	for _, s := range of {
 		if s.reported == nil {
 			continue
 		}
-		if f.Evidence["why"] == nil && s.reported.Why != "" {
-			f.Evidence["why"] = s.reported.Why
+		if example == nil && s.reported.Why != "" {
+			example = s.reported
 		}
 		lag, bytes = lag+max(0, s.reported.Lag), bytes+max(0, s.reported.LagBytes)
+	}
+	if example != nil {
+		f.Evidence["why"] = example.Why
+		if b.code == CodeAppendFailed || b.code == CodeReplicasBehind {
+			f.Failure.File = followerCause(example)
+		}
 	}
 	f.Evidence["recordsBehind"], f.Evidence["bytesBehind"] = lag, bytes
 	return f

@@ -3,7 +3,6 @@ package explain
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
@@ -57,8 +56,9 @@ func isRestarting(r *report.Rebalancing) bool {
 	return r.Returns >= returnsMin && r.PeriodSeconds < restartLoopSeconds && r.Ago <= max(recentSeconds, 2*r.PeriodSeconds)
 }
 
-func rebalancingFinding(r report.Rebalancing, stalled []report.StalledGroup) Finding {
-	f := Finding{Code: CodeGroupRebalancing, Severity: Warning, Culprit: Culprit{OfGroup, r.Group},
+func rebalancingFinding(r report.Rebalancing, stalled []report.StalledGroup) draft {
+	f := draft{Code: CodeGroupRebalancing, Severity: Warning, Culprit: named(OfGroup, r.Group),
+		About:    memberSubject(r.Host, r.Client),
 		Evidence: map[string]any{"client": r.Client, "member": r.Member, "rebalances": r.Rebalances, "trigger": r.Trigger}}
 	what := fmt.Sprintf("has left and joined again %d times", r.Returns)
 	f.Advice = "That consumer is restarting, or exceeds max.poll.interval.ms between polls. Check its log; " +
@@ -82,7 +82,8 @@ func rebalancingFinding(r report.Rebalancing, stalled []report.StalledGroup) Fin
 	if i >= 0 && r.Returns >= r.Rejoins && stalled[i].Seconds >= 2*r.PeriodSeconds {
 		g := stalled[i]
 		tp := model.TopicPartition{Topic: g.Topic, Partition: g.Partition}
-		f.Severity, f.Evidence["example"], f.Evidence["offset"], f.Evidence["lag"] = Warning, tp.String(), g.Offset, g.Lag
+		f.Severity, f.About.Partition = Warning, tp
+		f.Evidence["offset"], f.Evidence["lag"] = g.Offset, g.Lag
 		f.Sentence += fmt.Sprintf("; the group never gets past offset %d of %s, and %s waiting", g.Offset, tp,
 			count(int(g.Lag), "record is", "records are"))
 		f.Advice = "That consumer may fail or time out on a record at or shortly after that offset: check its log. " +
@@ -92,21 +93,22 @@ func rebalancingFinding(r report.Rebalancing, stalled []report.StalledGroup) Fin
 }
 
 // addGroupFinding adds the first finding of a group, together with the group's errors.
-func (q *inquiry) addGroupFinding(f Finding) {
-	if i := slices.IndexFunc(q.findings, func(o Finding) bool { return o.Culprit == f.Culprit }); i >= 0 {
-		if old := &q.findings[i]; old.Severity == Note && f.Code == CodeGroupStalled && f.Evidence["client"] != "" {
+func (q *inquiry) addGroupFinding(f draft) {
+	if i := slices.IndexFunc(q.findings, func(o draft) bool { return o.Culprit.is(f.Culprit) }); i >= 0 {
+		memberStalled := f.Code == CodeGroupStalled && len(f.About.Hosts) > 0
+		if old := &q.findings[i]; old.Severity == Note && memberStalled {
 			old.Severity = Warning
 			old.amend("it has stopped making progress")
 		}
 		return
 	}
 	if f.Severity != Note {
-		evicted := func(e *report.Errors) bool { return e.Resource == f.Culprit.ID && remedies[e.Error] == evictedAdvice }
+		evicted := func(e *report.Errors) bool { return e.Resource == f.Culprit.Name && isEviction(e) }
 		if failed := q.takeErrors(evicted); failed != nil {
-			f.Evidence["clientErrors"] = describeErrors(failed[:1])
+			f.attach(failedRequests, describeErrors(failed[:1]), false)
 		}
 	}
-	f.Command = q.describeGroup(f.Culprit.ID)
+	f.Command = q.describeGroup(f.Culprit.Name)
 	q.add(f, nil)
 }
 
@@ -122,25 +124,28 @@ func checkStalledGroups(q *inquiry) {
 			if g.Seconds < max(stalledSeconds, usual) || !q.has(tp) || blocked {
 				continue
 			}
-			f := Finding{Code: CodeGroupStalled, Severity: Warning, Culprit: Culprit{OfGroup, g.Group},
-				Sentence: fmt.Sprintf("Group %s has stopped making progress: member %s has stayed at offset %d of %s for at least %s, "+
-					"and %s waiting", g.Group, g.Client, g.Offset, tp, About(g.Seconds), count(int(g.Lag), "record is", "records are")),
-				Evidence: map[string]any{"client": g.Client, "example": tp.String(), "offset": g.Offset, "lag": g.Lag,
+			position := fmt.Sprintf("member %s has stayed at offset %d of %s for at least %s, and %s waiting", g.Client, g.Offset, tp,
+				About(g.Seconds), count(int(g.Lag), "record is", "records are"))
+			f := draft{Code: CodeGroupStalled, Severity: Warning, Culprit: named(OfGroup, g.Group),
+				Sentence: fmt.Sprintf("Group %s has stopped making progress: %s", g.Group, position),
+				About:    memberSubject(g.Host, g.Client),
+				Evidence: map[string]any{"client": g.Client, "offset": g.Offset, "lag": g.Lag,
 					"stalledPartitions": g.Partitions},
 				Advice: "Check that consumer's log and threads: it may be blocked, or fail on the record at that offset."}
+			f.About.Partition = tp
 			if g.Client == "" {
 				f.Severity, f.Risk = Note, true
 				f.Sentence = fmt.Sprintf("Group %s has no members, and its lag of %s is growing", g.Group,
 					count(int(g.Lag), "record", "records"))
 				f.Advice = "Start its consumers before retention deletes the records, or delete the group."
 			} else if cause := q.rootCause(); cause != nil && (cause.Severity == Critical || cause.Code == CodeNetwork) {
-				cause.attach("stalledGroup", g.Group, false)
+				cause.attach(stalledGroup, g.Group, false)
 				continue
 			} else if g.CommitSeconds == 0 && g.Seconds < stalledSecondsMax/stalledCommits {
 				f.Severity, f.Risk = Note, true // it may commit rarely
-				f.Sentence = strings.Replace(f.Sentence, " has stopped making", " may have stopped making", 1)
+				f.Sentence = fmt.Sprintf("Group %s may have stopped making progress: %s", g.Group, position)
 			}
-			q.addBypassedLeader(&f, g)
+			q.addBypassedLeader(&f)
 			q.addGroupFinding(f)
 		}
 	}
@@ -153,10 +158,10 @@ func checkSlowGroups(q *inquiry) {
 	}
 	for _, n := range q.reports() {
 		for _, g := range n.SlowGroups {
-			q.addGroupFinding(Finding{Code: CodeGroupFallsBehind, Severity: Note, Risk: true, Culprit: Culprit{OfGroup, g.Group},
+			q.addGroupFinding(draft{Code: CodeGroupFallsBehind, Severity: Note, Risk: true, Culprit: named(OfGroup, g.Group),
 				Sentence: fmt.Sprintf("Group %s is falling behind on %s: it consumes %.0f of the %.0f records produced per second",
 					g.Group, count(g.Partitions, "partition", "partitions"), g.Consumed, g.Produced),
-				Evidence: map[string]any{"lag": g.Lag}, hosts: g.Hosts,
+				Evidence: map[string]any{"lag": g.Lag}, About: Subject{Hosts: g.Hosts},
 				AffectsClients: float64(g.Lag) >= behindSeconds*g.Produced && g.Consumed <= behindShare*g.Produced,
 				Advice: "Add consumers, up to one per partition, or speed up their processing " +
 					"before retention deletes the records."})

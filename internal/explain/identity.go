@@ -17,7 +17,7 @@ const fencingsMin = 3
 // causes the same errors, but for only one client.
 func checkSharedTransactionalIDs(q *inquiry) {
 	fenced := func(e *report.Errors) bool {
-		return rejections[e.Error] == fencedAdvice && e.Resource != "" && slices.Contains(identityRequests, e.Request) && q.isSymptom(e)
+		return isFencing(e) && e.Resource != "" && slices.Contains(identityRequests, e.Request) && q.isSymptom(e)
 	}
 	var ids []string
 	clients, fencings := map[string][]string{}, map[string]uint64{}
@@ -38,12 +38,13 @@ func checkSharedTransactionalIDs(q *inquiry) {
 		slices.Sort(clients[id])
 		failed := q.takeErrors(func(e *report.Errors) bool { // also those of its Produce requests, which name the topic
 			return fenced(e) && e.Resource == id ||
-				!fenced(e) && rejections[e.Error] == fencedAdvice && slices.Contains(clients[id], clientOf(e))
+				!fenced(e) && isFencing(e) && slices.Contains(clients[id], clientOf(e))
 		})
-		q.add(Finding{Code: CodeClientRejected, Severity: Warning, Culprit: Culprit{OfClient, clients[id][0]}, Never: true,
+		q.add(draft{Code: CodeClientRejected, Severity: Warning, Culprit: named(OfClient, clients[id][0]), Never: true,
 			Sentence: fmt.Sprintf("Producers %s use the same transactional.id %s and keep fencing each other (%d errors)",
 				wordList(clients[id]), id, fencings[id]),
-			Evidence: map[string]any{"transactionalId": id, "error": failed[0].Error, "request": failed[0].Request},
+			Failure:  failureFacts{KafkaError: failed[0].Error},
+			Evidence: map[string]any{"transactionalId": id, "request": failed[0].Request},
 			Advice:   "Give each producer instance its own transactional.id, or stop the instance that should not be running."}, nil)
 	}
 }

@@ -147,7 +147,7 @@ func TestCauseComesBeforeTheLimit(t *testing.T) {
 			e.Nodes[1].Denials = []report.Denial{d}
 		}, client, "has not authenticated"},
 		{"an OpenSSL client that backs off", func(e *Evidence) {
-			e.closes(1, unencryptedAlert)
+			e.closes(1, "TLS handshake failed: local error: tls: bad record MAC")
 			e.Nodes[1].Errors[0].Active, e.Nodes[1].Errors[0].Ago = 2, 11
 		}, "CLIENT_REJECTED client 10.0.0.9 warning", "rejected this node's certificate"},
 		{"a CA", func(e *Evidence) { e.Nodes[1].Certificates = []report.Certificate{{Role: "authority", NotAfter: e.At}} },

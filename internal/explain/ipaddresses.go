@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,13 +10,12 @@ import (
 )
 
 // addResolved shows the IP addresses behind a failing link's host name, and compares them with those of the links that work.
-func (q *inquiry) addResolved(g *linkGroup, f *Finding) {
+func (q *inquiry) addResolved(g *linkGroup, f *draft) {
 	for _, l := range g.links {
 		if len(l.Resolved) == 0 || l.Contact == report.Answers {
 			continue
 		}
-		host, _, _ := strings.Cut(l.Address, ":") // a name, not an IPv6 address
-		text := fmt.Sprintf("%d resolves %s to %s", l.From, host, wordList(l.Resolved))
+		text := fmt.Sprintf("%d resolves %s to %s", l.From, hostName(l.Address), wordList(l.Resolved))
 		working := slices.DeleteFunc(slices.Clone(q.allLinks), func(o report.Link) bool {
 			return o.Address != l.Address || o.Contact != report.Answers || len(o.Resolved) == 0
 		})
@@ -28,9 +28,7 @@ func (q *inquiry) addResolved(g *linkGroup, f *Finding) {
 				"intended: %s", text, working[0].From, wordList(working[0].Resolved), l.From, f.Advice)
 			return
 		}
-		if f.Evidence["resolved"] == nil {
-			f.Evidence["resolved"] = "node " + text
-		}
+		f.addDetail("resolved", "node "+text)
 	}
 }
 
@@ -39,12 +37,12 @@ func (q *inquiry) addResolved(g *linkGroup, f *Finding) {
 func addBoundAddresses(q *inquiry) {
 	for i := range q.findings {
 		f := &q.findings[i]
-		unreached := f.Code == CodeClientNetwork && f.Evidence["fault"] == "no-connections"
-		if !unreached && (f.Code != CodeAdvertisedAddress || f.Evidence["step"] != report.StepConnect) {
+		unreached := f.Failure.NoConnections
+		if !unreached && (f.Code != CodeAdvertisedAddress || f.Failure.Step != report.StepConnect) {
 			continue
 		}
 		for _, n := range q.reports() {
-			if b := q.Image.Brokers[n.ID]; b == nil || f.Culprit != brokerCulprit(n.ID) {
+			if b := q.Image.Brokers[n.ID]; b == nil || !f.Culprit.is(brokerCulprit(n.ID)) {
 				continue
 			}
 			q.addBoundAddress(f, n, unreached)
@@ -53,11 +51,11 @@ func addBoundAddresses(q *inquiry) {
 }
 
 // addBoundAddress examines the client listeners, or else the listener that the finding is about.
-func (q *inquiry) addBoundAddress(f *Finding, n *report.Node, ofClients bool) {
+func (q *inquiry) addBoundAddress(f *draft, n *report.Node, ofClients bool) {
 	endpoints := q.Image.Brokers[n.ID].Endpoints
 	var bound []string
 	for i, e := range endpoints {
-		concerned := f.Evidence["listener"] == e.Name || f.Evidence["listener"] == nil && i == 0
+		concerned := e.Name == cmp.Or(f.About.Listener, endpoints[0].Name)
 		if ofClients {
 			concerned = i > 0 || len(endpoints) == 1
 		}

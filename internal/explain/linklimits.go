@@ -97,24 +97,24 @@ func checkLinkLimits(q *inquiry) {
 			})
 		}
 		l := slices.MaxFunc(candidates, func(a, b ReplicationLink) int { return int(a.RTT() - b.RTT()) })
-		f := Finding{Code: CodeLinkLimited, Severity: Note, Evidence: map[string]any{"links": len(links), "rttMs": l.RTTMs},
+		f := draft{Code: CodeLinkLimited, Severity: Note, Evidence: map[string]any{"links": len(links), "rttMs": l.RTTMs},
 			Sentence: fmt.Sprintf("The %s limits replication from broker %d to broker %d to %.1f MB/s at a round-trip time of %s",
 				LimitText(limit), l.Leader, l.Follower, float64(l.BytesPerSecond)/1e6, RTTText(l.Path)),
 		}
 		if limit == pipeline.LimitFetchSize {
-			f.Culprit = Culprit{OfSetting, "replica.fetch.max.bytes"}
+			f.Culprit = named(OfSetting, "replica.fetch.max.bytes")
 			f.Advice = fmt.Sprintf("On broker %d, raise replica.fetch.max.bytes and replica.fetch.response.max.bytes, "+
 				"or remove them so that Tidemark adapts them. If neither is set, raise tidemark.replica.fetch.memory.bytes.",
 				l.Follower)
 		} else {
-			f.Culprit = Culprit{OfSetting, "net.ipv4.tcp_wmem"}
+			f.Culprit = named(OfSetting, "net.ipv4.tcp_wmem")
 			f.Advice = "On both hosts, raise the maximum of the kernel settings net.ipv4.tcp_wmem and net.ipv4.tcp_rmem. " +
 				"Remove socket.send.buffer.bytes and replica.socket.receive.buffer.bytes if they are set."
 		}
 		if len(behind) > 0 {
 			f.Severity = impactOf(behind).severity()
 			for _, c := range candidates {
-				f.brokers = append(f.brokers, c.Leader, c.Follower)
+				f.limitedBrokers = append(f.limitedBrokers, c.Leader, c.Follower)
 			}
 			q.progressOf(func(leader, to model.BrokerID) bool { return crosses(links, leader, to) }).fill(&f)
 		}

@@ -74,7 +74,7 @@ func checkIsolation(q *inquiry) {
 	if len(peers) < 2 {
 		return
 	}
-	f := Finding{Code: CodeNodeIsolated, Severity: Critical, Culprit: q.nodeCulprit(q.Asker),
+	f := draft{Code: CodeNodeIsolated, Severity: Critical, Culprit: q.nodeCulprit(q.Asker),
 		Sentence: fmt.Sprintf("%s is isolated: it cannot reach any other node (%s), so its view of the cluster is stale",
 			q.nodeLabel(q.Asker), nodeList("node", peers)),
 		Evidence: map[string]any{"unreachable": peers, "error": own.Links[0].Error},
@@ -98,7 +98,7 @@ func checkIsolation(q *inquiry) {
 		g.addFailedStep(&f)
 	} else if unresolved {
 		f.Sentence += " (" + own.Links[0].Error + ")"
-		f.Evidence["step"], f.Evidence["errno"] = own.Links[0].Step, own.Links[0].Errno
+		f.failedAt(own.Links[0].Step, own.Links[0].Errno)
 	} else {
 		g.keepStep(&f)
 	}
@@ -111,7 +111,7 @@ func checkIsolation(q *inquiry) {
 	q.isolated, q.located[q.Asker] = true, true
 }
 
-func (q *inquiry) nodeCulprit(id model.BrokerID) Culprit {
+func (q *inquiry) nodeCulprit(id model.BrokerID) party {
 	c := brokerCulprit(id)
 	if q.Image.Brokers[id] == nil {
 		c.Kind = OfController
@@ -264,7 +264,7 @@ func (q *inquiry) reportRefusals(g linkGroup) {
 	} else if g.node == model.NoBroker {
 		g.blame(l.To)
 	}
-	f := Finding{Code: CodeAuthenticationFailed, Culprit: q.nodeCulprit(g.node), Evidence: g.evidence(), Never: true,
+	f := draft{Code: CodeAuthenticationFailed, Culprit: q.nodeCulprit(g.node), Evidence: g.evidence(), Never: true,
 		Sentence: fmt.Sprintf("%s fails to authenticate with %s (%s)", q.nodeLabel(g.node), nodeList("node", g.peers), l.Error),
 		Advice: "The process is running. Compare its SASL credentials, mechanism, keystore and truststore for that listener " +
 			"with those of the other nodes."}
@@ -288,7 +288,7 @@ func (q *inquiry) reportBroken(g linkGroup) {
 	reached := slices.ContainsFunc(q.allLinks, func(x report.Link) bool {
 		return x.To == l.To && x.Role == l.Role && x.Contact == report.Answers
 	})
-	f := Finding{Code: CodeNetwork, Evidence: g.evidence()}
+	f := draft{Code: CodeNetwork, Evidence: g.evidence()}
 	if g.all(wrongAddress) && !reached {
 		if g.node == model.NoBroker {
 			g.blame(l.To)
@@ -305,7 +305,8 @@ func (q *inquiry) reportBroken(g linkGroup) {
 	} else {
 		q.describeNode(&g, &f)
 	}
-	if g.addFailedStep(&f); g.node != model.NoBroker && g.inbound() {
+	g.addFailedStep(&f)
+	if g.node != model.NoBroker && g.inbound() {
 		q.addObstacle(g.node, &f)
 	}
 	q.addResolved(&g, &f)
@@ -322,7 +323,7 @@ func (g *linkGroup) loss() (percent float64) {
 	return percent
 }
 
-func (q *inquiry) describePair(g *linkGroup, f *Finding) {
+func (q *inquiry) describePair(g *linkGroup, f *draft) {
 	l := g.links[0]
 	f.Culprit = pathCulprit(l.From, l.To)
 	f.Advice = "Check the firewall rules and the route between these two hosts, in both directions. Both processes are running."
@@ -340,12 +341,12 @@ func (q *inquiry) describePair(g *linkGroup, f *Finding) {
 	}
 }
 
-func (q *inquiry) describeNode(g *linkGroup, f *Finding) {
+func (q *inquiry) describeNode(g *linkGroup, f *draft) {
 	l, who, peers := g.links[0], q.nodeLabel(g.node), nodeList("node", g.peers)
 	f.Culprit = q.nodeCulprit(g.node)
 	f.Advice = "Check that node's network interface, routes and firewall. Its process is running, and its peers are not at fault."
 	switch {
-	case q.addCongestion(g, f, "The network link of "+strings.ToLower(who[:1])+who[1:]):
+	case q.addCongestion(g, f, "The network link of "+lowerFirst(who)):
 	case g.loss() > 0:
 		f.Sentence = fmt.Sprintf("%s is losing packets on its connections with %s (up to %.0f%% of TCP segments are retransmitted)",
 			who, peers, g.loss())
@@ -368,7 +369,7 @@ func (q *inquiry) describeNode(g *linkGroup, f *Finding) {
 	}
 }
 
-func (q *inquiry) reportLinks(g *linkGroup, f Finding) {
+func (q *inquiry) reportLinks(g *linkGroup, f draft) {
 	q.excuse(g)
 	if q.Quorum.Leader == model.NoBroker && !g.all(func(l report.Link) bool { return l.Role == report.AsBroker }) {
 		f.Severity = Critical
@@ -429,7 +430,7 @@ func checkSlowLinks(q *inquiry) {
 	}
 	groups := groupLinks(slow)
 	if g := groups[0]; len(groups) == 1 && g.node != model.NoBroker && q.findingFor(g.node) < 0 && !q.equallyDistant(g.node) {
-		q.locate(g.node, Finding{Code: CodeNetwork, Culprit: brokerCulprit(g.node), Evidence: map[string]any{"probeMs": longest},
+		q.locate(g.node, draft{Code: CodeNetwork, Culprit: brokerCulprit(g.node), Evidence: map[string]any{"probeMs": longest},
 			Sentence: fmt.Sprintf("The network of broker %s is slow: replication between it and %s waits for round trips",
 				q.brokerLabel(g.node), nodeList("broker", g.peers)),
 			Advice: "Check the latency and bandwidth of that broker's network interface. The other brokers' links are not slow."})

@@ -27,11 +27,11 @@ func (q *inquiry) pendingLookups() []string {
 	return nil
 }
 
-var dnsCulprit = Culprit{OfNetwork, "dns"}
+var dnsCulprit = named(OfNetwork, "dns")
 
 // dnsFinding returns nil unless name resolution as a whole has a finding.
-func (q *inquiry) dnsFinding() *Finding {
-	if i := slices.IndexFunc(q.findings, func(f Finding) bool { return f.Culprit == dnsCulprit }); i >= 0 {
+func (q *inquiry) dnsFinding() *draft {
+	if i := slices.IndexFunc(q.findings, func(f draft) bool { return f.Culprit.is(dnsCulprit) }); i >= 0 {
 		return &q.findings[i]
 	}
 	return nil
@@ -43,16 +43,18 @@ func checkSlowLookups(q *inquiry) {
 	var worst report.Link
 	for _, l := range q.allLinks {
 		if l.SlowLookups >= slowLookupsMin && !q.located[l.From] && !q.starved(l.From) && q.nodeInScope(l.From) {
-			if nodes = addOnce(nodes, l.From); l.LookupMs > worst.LookupMs {
+			nodes = addOnce(nodes, l.From)
+			if l.LookupMs > worst.LookupMs {
 				worst = l
 			}
 		}
 	}
 	if len(nodes) > 0 && q.dnsFinding() == nil {
-		q.add(Finding{Code: CodeNetwork, Severity: Warning, Culprit: dnsCulprit,
+		q.add(draft{Code: CodeNetwork, Severity: Warning, Culprit: dnsCulprit,
 			Sentence: fmt.Sprintf("DNS lookups are slow on %s (%s takes %s), which delays every new connection", nodeList("node", nodes),
 				worst.Address, millis(worst.LookupMs)),
-			Evidence: map[string]any{"step": report.StepResolve, "lookupMs": worst.LookupMs},
+			Failure:  failureFacts{Step: report.StepResolve},
+			Evidence: map[string]any{"lookupMs": worst.LookupMs},
 			Advice:   "Check the DNS servers' load, and /etc/resolv.conf for an unresponsive server or many search domains (ndots)."}, nil)
 	}
 }

@@ -28,41 +28,44 @@ func checkMinRacks(q *inquiry) {
 			capped = append(capped, p)
 		}
 	}
-	setting := Culprit{OfSetting, metadata.MinRacksConfig}
+	setting := named(OfSetting, metadata.MinRacksConfig)
 	if len(blocked) > 0 {
 		q.add(q.underMinRacks(blocked), nil)
 	}
 	if len(relaxed) > 0 {
 		p := relaxed[0]
-		q.add(Finding{Code: CodeMinRacksRelaxed, Severity: Warning, Culprit: setting,
+		q.add(draft{Code: CodeMinRacksRelaxed, Severity: Warning, Culprit: setting,
 			Sentence: fmt.Sprintf("min.insync.racks is relaxed for %s, such as %s from %d to %d, so new records can depend on fewer racks",
 				count(topicsAmong(relaxed), "topic", "topics"), p.TP.Topic, q.rackRule(p).Configured, p.minimum().Racks),
-			Evidence: map[string]any{"topics": topicsAmong(relaxed), "example": p.TP.String()},
+			About:    Subject{Partition: p.TP},
+			Evidence: map[string]any{"topics": topicsAmong(relaxed)},
 			Advice:   "Restore the missing brokers. The rule returns for a topic once all its ISRs span enough racks."}, nil)
 	}
 	if n, found := feature.MinRacks.Lacking(q.Image, model.NoBroker); found && q.wholeCluster() {
 		why := feature.MinRacks.Describe(n)
-		q.add(Finding{Code: CodeMinRacksUnenforced, Severity: Warning, Culprit: setting, Never: true,
+		q.add(draft{Code: CodeMinRacksUnenforced, Severity: Warning, Culprit: setting, Never: true,
 			Sentence: "min.insync.racks is set, but " + why, Advice: "Upgrade that node, or set min.insync.racks to 1."}, nil)
 	}
 	if len(capped) > 0 {
 		p := capped[0]
-		q.addRisk(Finding{Code: CodeMinRacksUnenforced, Culprit: Culprit{OfTopic, p.TP.Topic}, Never: true,
+		q.addRisk(draft{Code: CodeMinRacksUnenforced, Culprit: named(OfTopic, p.TP.Topic), Never: true,
 			Sentence: fmt.Sprintf("%s fewer replicas than min.insync.racks, such as %s with %d of %d",
 				count(topicsAmong(capped), "topic has", "topics have"), p.TP.Topic, len(p.Replicas), q.rackRule(p).Configured),
-			Evidence: map[string]any{"topics": topicsAmong(capped), "example": p.TP.String()},
+			About:    Subject{Partition: p.TP},
+			Evidence: map[string]any{"topics": topicsAmong(capped)},
 			Advice:   "Set a lower value on the topic. To add replicas without blocking writes, do that first, and remove it afterwards:",
 			Command: fmt.Sprintf("tidemark config set %s --topic %s min.insync.racks=%d", q.bootstrap(),
 				legible.ShellWord(p.TP.Topic), len(p.Replicas))})
 	}
 }
 
-func (q *inquiry) underMinRacks(blocked []*Placed) Finding {
+func (q *inquiry) underMinRacks(blocked []*Placed) draft {
 	p := blocked[0]
-	f := Finding{Code: CodeUnderMinRacks, Severity: Critical, Culprit: Culprit{OfSetting, metadata.MinRacksConfig},
+	f := draft{Code: CodeUnderMinRacks, Severity: Critical, Culprit: named(OfSetting, metadata.MinRacksConfig),
 		Sentence: fmt.Sprintf("%s acks=all writes because of min.insync.racks: the ISR of %s spans %d of %d required racks",
 			count(len(blocked), "partition rejects", "partitions reject"), p.TP, q.Image.RackSpan(p.ISR), p.minimum().Racks),
-		Evidence: map[string]any{"partitions": len(blocked), "example": p.TP.String(), "isrRacks": q.Image.RackSpan(p.ISR),
+		About: Subject{Partitions: len(blocked), Partition: p.TP},
+		Evidence: map[string]any{"isrRacks": q.Image.RackSpan(p.ISR),
 			"minInsyncRacks": p.minimum().Racks},
 		Advice:  "Restore the missing brokers. If their rack is lost, accept writes in the remaining racks until it returns:",
 		Command: "tidemark racks relax " + q.bootstrap()}

@@ -133,7 +133,8 @@ func checkMirrors(q *inquiry) {
 					i, groups = len(groups), append(groups, &mirrorGroup{code: code, worst: s})
 				}
 				g := groups[i]
-				if g.n, g.records = g.n+1, g.records+max(s.LagRecords, 0); s.LagMs > g.worst.LagMs {
+				g.n, g.records = g.n+1, g.records+max(s.LagRecords, 0)
+				if s.LagMs > g.worst.LagMs {
 					g.worst = s
 				}
 			}
@@ -156,11 +157,11 @@ func checkMirrors(q *inquiry) {
 	}
 }
 
-func (g *mirrorGroup) finding(bootstrap string) Finding {
+func (g *mirrorGroup) finding(bootstrap string) draft {
 	s, name := g.worst, legible.ShellWord(g.worst.Mirror)+" "+bootstrap
 	cause, advice := MirrorReason(s.Reason)
 	subject := model.TopicPartition{Topic: s.Topic, Partition: s.Partition}.String()
-	f := Finding{Code: g.code, Severity: Warning, Culprit: Culprit{OfMirror, s.Mirror}, Advice: advice,
+	f := draft{Code: g.code, Severity: Warning, Culprit: named(OfMirror, s.Mirror), Advice: advice,
 		Command:  "tidemark mirrors describe " + name,
 		Evidence: map[string]any{"mirrorPartitions": g.n, "example": subject, "lagRecords": g.records, "lagSeconds": s.LagMs / 1000}}
 	if s.Reason != mirror.CaughtUp {
@@ -211,7 +212,7 @@ func (q *inquiry) checkMirrorSync(s report.MirrorSync, explained bool) {
 		if what == "" {
 			what = p.Step
 		}
-		q.add(Finding{Code: CodeMirrorSync, Severity: Warning, Culprit: Culprit{OfMirror, s.Mirror}, Since: &s.FailingSince,
+		q.add(draft{Code: CodeMirrorSync, Severity: Warning, Culprit: named(OfMirror, s.Mirror), Since: &s.FailingSince,
 			Sentence: fmt.Sprintf("The metadata sync of mirror %s keeps failing for %s", s.Mirror, what), Command: describe,
 			Evidence: map[string]any{"message": p.String(), "problems": len(problems), "broker": s.Broker},
 			Advice:   "After a failover, topics could be missing and consumers could read records again. To list the problems:"}, nil)
@@ -219,7 +220,7 @@ func (q *inquiry) checkMirrorSync(s report.MirrorSync, explained bool) {
 	late := slices.IndexFunc(s.Late, func(r report.MirrorRange) bool { return scope.Topic == "" || r.Topic == scope.Topic })
 	if late >= 0 {
 		r := s.Late[late]
-		q.add(Finding{Code: CodeMirrorLateWrites, Severity: Warning, Culprit: Culprit{OfMirror, s.Mirror}, Never: true, Command: describe,
+		q.add(draft{Code: CodeMirrorLateWrites, Severity: Warning, Culprit: named(OfMirror, s.Mirror), Never: true, Command: describe,
 			Sentence: fmt.Sprintf("The source of mirror %s has records that the promoted topics lack, such as offsets %d to %d of %s-%d",
 				s.Mirror, r.From, r.To-1, r.Topic, r.Partition),
 			Evidence: map[string]any{"lateRecords": s.LateRecords},

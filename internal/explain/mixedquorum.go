@@ -19,7 +19,7 @@ func checkMixedQuorum(q *inquiry) {
 	}
 	all := len(tidemark) + len(apache)
 	spare := max(0, voting-all/2-1)
-	q.add(Finding{Code: CodeMixedQuorum, Severity: Warning, Culprit: Culprit{OfController, "quorum"},
+	q.add(draft{Code: CodeMixedQuorum, Severity: Warning, Culprit: named(OfController, "quorum"),
 		Sentence: fmt.Sprintf("Only the %d of %d controllers that run %s vote: the quorum can tolerate %s", voting, all, leads,
 			count(spare, "more failure", "more failures")),
 		Evidence: map[string]any{"tidemark": tidemark, "apacheKafka": apache, "spare": spare},

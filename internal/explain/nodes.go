@@ -39,7 +39,7 @@ const cpuWaitLong = 0.3
 func checkCPU(q *inquiry) {
 	on := map[string][]model.BrokerID{}
 	for _, id := range slices.Sorted(maps.Keys(q.Nodes)) {
-		reported := func(f Finding) bool { return f.Code == CodeCPUBusy && f.Culprit.ID == q.host(id) }
+		reported := func(f draft) bool { return f.Code == CodeCPUBusy && f.Culprit.Name == q.host(id) }
 		if q.Nodes[id].CPUWait >= cpuWaitLong && q.nodeInScope(id) && !slices.ContainsFunc(q.findings, reported) {
 			on[q.host(id)] = append(on[q.host(id)], id)
 		}
@@ -49,7 +49,7 @@ func checkCPU(q *inquiry) {
 		for _, id := range on[host] {
 			longest, names = max(longest, q.Nodes[id].CPUWait), append(names, strconv.Itoa(int(id)))
 		}
-		q.add(Finding{Code: CodeCPUBusy, Severity: Note, Culprit: Culprit{OfHost, host},
+		q.add(draft{Code: CodeCPUBusy, Severity: Note, Culprit: named(OfHost, host),
 			Sentence: fmt.Sprintf("Host %s is short of CPU: threads of %s spend %.0f%% of their time waiting to run", host,
 				map[bool]string{true: "node ", false: "nodes "}[len(names) == 1]+strings.Join(names, ", "), 100*longest),
 			Evidence: map[string]any{"cpuWait": longest},
@@ -97,7 +97,7 @@ func checkClockSkew(q *inquiry) {
 		if off < 0 {
 			way = "behind"
 		}
-		q.add(Finding{Code: CodeClock, Severity: Warning, Culprit: brokerCulprit(id),
+		q.add(draft{Code: CodeClock, Severity: Warning, Culprit: brokerCulprit(id),
 			Sentence: fmt.Sprintf("The clock of node %s is %s %s the other nodes", q.brokerLabel(id),
 				off.Abs().Round(100*time.Millisecond),
 				way),
@@ -147,8 +147,8 @@ func checkProduceLatency(q *inquiry) {
 	for k, list := range waits {
 		w := slices.MaxFunc(list, func(a, b report.Wait) int { return int(a.MeanMs - b.MeanMs) })
 		if i := q.findingFor(k.last); i >= 0 {
-			before, _ := q.findings[i].Evidence["writesWaitMs"].(float64)
-			q.findings[i].Evidence["writesWaitMs"] = max(before, w.MeanMs)
+			harm := &q.findings[i].harm
+			harm.writesWaitMs = max(harm.writesWaitMs, w.MeanMs)
 			delete(waits, k)
 		}
 	}
@@ -165,11 +165,11 @@ func checkProduceLatency(q *inquiry) {
 		}
 		culprit := brokerCulprit(k.last)
 		if q.starved(k.last) {
-			culprit, text = Culprit{OfHost, q.host(k.last)}, "for broker "+q.brokerLabel(k.last)+", which is starved of CPU"
+			culprit, text = named(OfHost, q.host(k.last)), "for broker "+q.brokerLabel(k.last)+", which is starved of CPU"
 		} else if k.phase == "return" && len(leaders[k]) == 1 && leaders[k][0] != k.last { // only one leader's link is slow
 			culprit = pathCulprit(leaders[k][0], k.last)
 		}
-		q.add(Finding{Code: CodeWritesWait, Severity: Warning, Culprit: culprit,
+		q.add(draft{Code: CodeWritesWait, Severity: Warning, Culprit: culprit,
 			Sentence: fmt.Sprintf("Writes with acks=all wait %s %s", millis(w.MeanMs), text),
 			Evidence: evidence, Advice: advice}, nil)
 	}
@@ -207,8 +207,9 @@ func checkClientQuotas(q *inquiry) {
 	}
 	for _, k := range slices.Sorted(maps.Keys(worst)) {
 		h := worst[k]
-		q.add(Finding{Code: CodeClientThrottled, Severity: Note, Culprit: Culprit{OfClient, h.Client}, Sentence: throttleSentence(h),
+		q.add(draft{Code: CodeClientThrottled, Severity: Note, Culprit: named(OfClient, h.Client), Sentence: throttleSentence(h),
 			AffectsClients: heldBack(h),
+			About:          quotaSubject(h),
 			Evidence:       map[string]any{"quota": h.Quota, "delayMs": h.DelayMs, "throttledShare": h.Share},
 			Advice:         "Raise the quota if the client needs more throughput. Throttling does not indicate a broker problem."}, nil)
 	}
@@ -220,20 +221,15 @@ func (q *inquiry) findingFor(id model.BrokerID) int { return q.findingOfBroker(i
 
 // findingOfBroker is findingFor. It counts a limited link of the broker only if links is set.
 func (q *inquiry) findingOfBroker(id model.BrokerID, links bool) int {
-	name := strconv.Itoa(int(id))
-	return slices.IndexFunc(q.findings, func(f Finding) bool {
+	return slices.IndexFunc(q.findings, func(f draft) bool {
 		if f.Severity == Note {
 			return false
 		}
-		switch f.Culprit.Kind {
-		case OfBroker, OfController:
-			return f.Culprit.ID == name
-		case OfNetwork:
-			return slices.Contains(strings.Split(f.Culprit.ID, "-"), name)
-		case OfDisk:
-			return strings.HasPrefix(f.Culprit.ID, name+":")
+		if links && slices.Contains(f.limitedBrokers, id) {
+			return true
 		}
-		return links && slices.Contains(f.brokers, id)
+		lostQuorum := f.Culprit.Kind == OfController && len(f.Culprit.Nodes) > 1 // it does not explain why each voter is away
+		return !lostQuorum && slices.Contains(f.Culprit.Nodes, id)
 	})
 }
 

@@ -19,7 +19,7 @@ func checkOfflinePartitions(q *inquiry) {
 		return
 	}
 	p := of[0].p
-	q.add(Finding{Code: CodeNoLeader, Severity: Critical, Culprit: Culprit{OfTopic, p.TP.Topic},
+	q.add(draft{Code: CodeNoLeader, Severity: Critical, Culprit: named(OfTopic, p.TP.Topic),
 		Sentence: "No replica is eligible to become leader",
 		Evidence: map[string]any{"candidates": Candidates(q.Evidence, p)},
 		Advice: "Start the brokers that were last in the ISR. If their data is permanently lost, an unclean leader election " +
@@ -49,7 +49,7 @@ func checkMinISR(q *inquiry) {
 			continue
 		}
 		seen[p.TP.Topic] = true
-		q.add(Finding{Code: CodeMinISRUnreachable, Severity: Note, Culprit: Culprit{OfTopic, p.TP.Topic}, Never: true,
+		q.add(draft{Code: CodeMinISRUnreachable, Severity: Note, Culprit: named(OfTopic, p.TP.Topic), Never: true,
 			Sentence: fmt.Sprintf("Topic %s has only %s, fewer than min.insync.replicas=%d", p.TP.Topic,
 				count(len(p.Replicas), "replica", "replicas"), set),
 			Evidence: map[string]any{"replicas": len(p.Replicas), "minInsyncReplicas": set},
@@ -113,7 +113,8 @@ func (q *inquiry) bootstrapAddress() (address string) {
 			probe, score := q.ownProbe(id, e.Name), 0
 			remote := !isLoopback(e.Address()) || isLoopback(q.interBrokerAddress(id))
 			for _, good := range []bool{!q.located[id], !probe.Other && probe.Error == "", remote, i > 0, e.Security == 0, id == q.Asker} {
-				if score *= 2; good {
+				score *= 2
+				if good {
 					score++
 				}
 			}

@@ -53,12 +53,17 @@ func explained(t *testing.T, e *Evidence, s Scope) Answer {
 	t.Helper()
 	a := Explain(e, s)
 	checkPinned(t, a)
+	checkRewordedReports(t, e, s, a)
 	return a
 }
 
 func checkPinned(t *testing.T, a Answer) {
 	t.Helper()
-	text, err := json.Marshal([]any{a.Sentence, a.Healthy, a.Findings, a.Unknown})
+	findings := slices.Clone(a.Findings)
+	for i := range findings {
+		findings[i].About = nil // the checksums are of the fields that 0.4 has
+	}
+	text, err := json.Marshal([]any{a.Sentence, a.Healthy, findings, a.Unknown})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,8 @@ func (q *rackInquiry) reads() []report.Read {
 			}
 			slices.Sort(r.Groups)
 			r.Groups = r.Groups[:min(len(r.Groups), groupsMax)]
-			if r.Group = ""; len(r.Groups) > 0 {
+			r.Group = ""
+			if len(r.Groups) > 0 {
 				r.ClientID, r.Host = "", ""
 			}
 			key := fmt.Sprintf("%d %q %q %q %q %s %t", id, r.Groups, r.ClientID, r.Host, r.Rack, r.Why, r.Others)
@@ -118,7 +119,8 @@ func (q *rackInquiry) causes() []RackCause {
 		if r.Why == report.UnknownRack.Why() {
 			k.rack = r.Rack
 		}
-		if bytes[k] += r.Bytes; clients[k] == nil {
+		bytes[k] += r.Bytes
+		if clients[k] == nil {
 			clients[k] = map[report.Member]bool{}
 		}
 		clients[k][report.Member{ClientID: r.ClientID, Host: r.Host}] = true // a consumer reads from several brokers
@@ -152,7 +154,8 @@ func (q *rackInquiry) explain(c *RackCause, who, from string) { // flat switch
 	case report.UnknownRack.Why():
 		c.Sentence = fmt.Sprintf("%s read by %s with client.rack=%s, which matches no broker.rack.", size, who, c.Rack)
 		c.Advice = "The brokers' racks are " + racks + "."
-		if c.NearestRack = q.nearest(c.Rack); c.NearestRack != "" {
+		c.NearestRack = q.nearest(c.Rack)
+		if c.NearestRack != "" {
 			c.Advice = fmt.Sprintf("Did you mean %s? %s", c.NearestRack, c.Advice)
 		}
 	case report.SelectorDefault.Why():
@@ -200,7 +203,8 @@ func (q *rackInquiry) sentence(reads []report.Read) string {
 	}
 	var all, crossed, unknown int64
 	for _, r := range reads {
-		switch all += r.Bytes; r.Why {
+		all += r.Bytes
+		switch r.Why {
 		case report.SameRack.Why():
 		case report.NoClientRack.Why():
 			unknown += r.Bytes

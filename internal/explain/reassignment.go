@@ -14,20 +14,20 @@ import (
 )
 
 // advise adds how many of the partitions could be copied at a time without falling behind.
-func (p progress) advise(evidence map[string]any) string {
+func (p progress) advise(f *draft) string {
 	n := 0
 	if p.ingest > 0 {
 		n = min(int(p.rate/(p.ingest/float64(p.partitions))), p.partitions-1)
 	}
 	if n > 0 {
-		evidence["partitionsAtATime"] = n
+		f.Evidence["partitionsAtATime"] = n
 		return "Reassign fewer partitions at a time (see partitionsAtATime), raise the throttle, or reduce the produce rate."
 	}
 	return "Replication cannot keep up with even one partition: raise the throttle, or reduce the produce rate."
 }
 
 // fill puts progress into a finding: bytes, rate, time left or never.
-func (p progress) fill(f *Finding) {
+func (p progress) fill(f *draft) {
 	if p.bytes == 0 {
 		return
 	}
@@ -36,12 +36,13 @@ func (p progress) fill(f *Finding) {
 	f.ETASeconds, f.Never = nil, false
 	switch {
 	case p.never:
-		if f.Never = true; f.Severity == Note {
+		f.Never = true
+		if f.Severity == Note {
 			f.Severity = Warning
 		}
 		f.Sentence += "; replication will never catch up at the current produce rate"
-		if f.Code == CodeMoving || f.Code == CodeFallsBehind || f.Code == CodeCatchingUp { // other codes have their own advice
-			f.Advice = p.advise(f.Evidence)
+		if f.Code.has(backlogAdvice) {
+			f.Advice = p.advise(f)
 		}
 	case !p.unknown:
 		f.ETASeconds = &p.seconds
@@ -74,7 +75,7 @@ func checkReassignments(q *inquiry) {
 		if q.addBlockedMoves(id, len(blocked[id])) {
 			continue
 		}
-		q.add(Finding{Code: CodeMoveBlocked, Severity: Warning, Culprit: brokerCulprit(id),
+		q.add(draft{Code: CodeMoveBlocked, Severity: Warning, Culprit: brokerCulprit(id),
 			Sentence: fmt.Sprintf("The reassignment of %s cannot complete because the existing replica on broker %s is out of sync",
 				count(len(blocked[id]), "partition", "partitions"), q.brokerLabel(id)),
 			Evidence: map[string]any{"moves": len(blocked[id])},
@@ -86,7 +87,7 @@ func checkReassignments(q *inquiry) {
 			q.addBlockedMoves(id, len(to[id]))
 			continue
 		}
-		f := Finding{Code: CodeMoving, Culprit: brokerCulprit(id), Evidence: map[string]any{},
+		f := draft{Code: CodeMoving, Culprit: brokerCulprit(id), Evidence: map[string]any{},
 			Sentence: fmt.Sprintf("%s being reassigned to broker %s",
 				count(len(to[id]), "partition is", "partitions are"), q.brokerLabel(id)),
 			Advice: waitAdvice}
@@ -118,14 +119,10 @@ func (q *inquiry) addBlockedMoves(id model.BrokerID, moves int) bool {
 		return false
 	}
 	f := &q.findings[i]
-	if earlier, ok := f.Evidence["blockedMoves"].(int); ok { // it is an existing replica of some, and the target of others
-		f.Sentence = strings.Replace(f.Sentence, blockedMoves(earlier), blockedMoves(earlier+moves), 1)
-		f.Evidence["blockedMoves"] = earlier + moves
-		return true
-	}
-	f.amend(blockedMoves(moves))
-	f.Evidence["blockedMoves"] = moves
-	if f.Command == "" { // otherwise the advice ends with the introduction of the command
+	first := f.harm.blockedMoves == 0 // it can be an existing replica of some, and the target of others
+	f.harm.blockedMoves += moves
+	f.setClause("blockedMoves", blockedMoves(f.harm.blockedMoves))
+	if first && !f.hasCommand() { // otherwise the advice ends with the introduction of the command
 		f.Advice += " If the broker is permanently lost, submit a new reassignment without it."
 	}
 	return true
@@ -179,7 +176,7 @@ func checkFollowerRetention(q *inquiry) {
 				topics = append(topics, s.p.TP.Topic)
 			}
 		}
-		q.add(Finding{Code: CodeRetention, Culprit: Culprit{OfTopic, topics[0]}, Never: true,
+		q.add(draft{Code: CodeRetention, Culprit: named(OfTopic, topics[0]), Never: true,
 			Sentence: fmt.Sprintf("Retention is deleting records of %s before broker %s can replicate them",
 				strings.Join(topics, ", "), q.brokerLabel(id)),
 			Evidence: map[string]any{"beganAnew": resets[of[0].p.TP]},

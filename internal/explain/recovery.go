@@ -34,18 +34,19 @@ func checkRecovery(q *inquiry) {
 		n := 0
 		for i := range q.partitions {
 			if p := &q.partitions[i]; slices.Contains(awaited[p], id) {
-				if n++; first == nil {
+				n++
+				if first == nil {
 					first = p
 				}
 			}
 		}
 		// The other symptoms of these partitions are no fault of the replicas that are back.
 		q.claim(func(s *symptom) bool { return slices.Contains(awaited[s.p], id) })
-		q.add(Finding{Code: CodeRecoveryWaiting, Severity: Critical, Culprit: brokerCulprit(id),
+		q.add(draft{Code: CodeRecoveryWaiting, Severity: Critical, Culprit: brokerCulprit(id),
 			Sentence: fmt.Sprintf("%s waiting for broker %d, which may hold records that the live replicas lack",
 				count(n, "offline partition is", "offline partitions are"), id),
-			Evidence: map[string]any{"partitions": n, "offline": n, "example": first.TP.String(),
-				"candidates": Candidates(q.Evidence, first)},
+			About:    Subject{Partitions: n, Partition: first.TP},
+			Evidence: map[string]any{"offline": n, "candidates": Candidates(q.Evidence, first)},
 			Advice: fmt.Sprintf("Bring broker %d back with its log directories; the best replica is then elected automatically. "+
 				"To continue without it, run the command below, which shows what could be lost before it asks for confirmation.", id),
 			Command: q.electCommand("--unclean")}, nil)
@@ -91,7 +92,8 @@ func (q *inquiry) recentEvents(kind string, window time.Duration) (all map[model
 		for _, e := range q.Nodes[id].Events {
 			tp := model.TopicPartition{Topic: e.Topic, Partition: e.Partition}
 			if e.Kind == kind && q.At.Sub(e.At) < window && q.has(tp) {
-				if all[tp] = append(all[tp], e); e.At.After(newest) {
+				all[tp] = append(all[tp], e)
+				if e.At.After(newest) {
 					newest = e.At
 				}
 			}
@@ -127,9 +129,10 @@ func checkLostRecords(q *inquiry) {
 	if q.At.Sub(newest) >= uncleanWindow {
 		severity = Note
 	}
-	q.add(Finding{Code: CodeRecordsLost, Severity: severity, Culprit: Culprit{OfTopic, tps[0].Topic}, Since: &newest, Never: true,
+	q.add(draft{Code: CodeRecordsLost, Severity: severity, Culprit: named(OfTopic, tps[0].Topic), Since: &newest, Never: true,
 		Sentence: fmt.Sprintf("At least %s lost: %s", count(int(records), "committed record was", "committed records were"), where),
-		Evidence: map[string]any{"partitions": len(tps), "records": records,
+		About:    Subject{Partitions: len(tps)},
+		Evidence: map[string]any{"records": records,
 			"lost": strings.Join(ranges[:min(len(ranges), lossesListed)], ", ")},
 		Advice: "Records that a replica had to truncate are in that broker's lost-found store: run the command below on each " +
 			"broker. Records that are on no disk must be produced again. New records may reuse these offsets, so check the " +
@@ -144,10 +147,10 @@ func checkBestLogElections(q *inquiry) {
 		return
 	}
 	first := slices.MinFunc(slices.Collect(maps.Keys(events)), model.TopicPartition.Compare)
-	q.add(Finding{Code: CodeBestLogElected, Severity: Note, Culprit: Culprit{OfTopic, first.Topic}, Since: &newest,
+	q.add(draft{Code: CodeBestLogElected, Severity: Note, Culprit: named(OfTopic, first.Topic), Since: &newest,
 		Sentence: fmt.Sprintf("%s recovered from the best log after an unclean shutdown of all in-sync replicas",
 			count(len(events), "partition was", "partitions were")),
-		Evidence: map[string]any{"partitions": len(events), "example": first.String()},
+		About: Subject{Partitions: len(events), Partition: first},
 		Advice: "A process crash loses nothing. If every replica lost power, records acknowledged in the last seconds may be " +
 			"missing without a trace; flush.messages=1 prevents that. " +
 			"If the disks were restored from a backup, all newer records are lost."}, nil)
@@ -176,10 +179,10 @@ func checkOlderDirectories(q *inquiry) {
 			if len(affected) == 0 { // it has copied the newer records from other replicas
 				continue
 			}
-			q.add(Finding{Code: CodeOlderDirectories, Severity: Warning, Culprit: brokerCulprit(e.Broker), Since: &e.At, Never: true,
+			q.add(draft{Code: CodeOlderDirectories, Severity: Warning, Culprit: brokerCulprit(e.Broker), Since: &e.At, Never: true,
 				Sentence: fmt.Sprintf("Broker %s restarted on log directories from before its last run: %s any records "+
 					"that only that run stored", q.brokerLabel(e.Broker), count(len(affected), "partition lacks", "partitions lack")),
-				Evidence: map[string]any{"partitions": len(affected), "example": affected[0].String()},
+				About: Subject{Partitions: len(affected), Partition: affected[0]},
 				Advice: "If the last run's directories have the records that you need, stop the producers and restart the broker " +
 					"on them. Otherwise produce " +
 					"the missing records again, and check the positions of consumer groups."}, nil)

@@ -25,10 +25,11 @@ func checkRecreatedPartitions(q *inquiry) {
 	if q.At.Sub(newest) >= uncleanWindow {
 		severity = Note
 	}
-	q.add(Finding{Code: CodePartitionRecreated, Severity: severity, Culprit: Culprit{OfTopic, tps[0].Topic}, Since: &newest, Never: true,
+	q.add(draft{Code: CodePartitionRecreated, Severity: severity, Culprit: named(OfTopic, tps[0].Topic), Since: &newest, Never: true,
 		Sentence: fmt.Sprintf("%s recreated empty, starting with %s: all earlier records are lost",
 			count(len(tps), "partition was", "partitions were"), tps[0]),
-		Evidence: map[string]any{"partitions": len(tps), "recreated": strings.Join(names, ", ")},
+		About:    Subject{Partitions: len(tps)},
+		Evidence: map[string]any{"recreated": strings.Join(names, ", ")},
 		Advice: "Offsets restart at 0, so reset the consumer groups of these partitions. " +
 			"If an old disk returns, its replicas are kept as strays."}, nil)
 }

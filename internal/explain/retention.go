@@ -32,7 +32,7 @@ func checkConsumerRetention(q *inquiry) {
 				clients = append(clients, name)
 			}
 		}
-		f := Finding{Code: CodeRetention, Severity: Warning, Culprit: Culprit{OfTopic, topic}, Since: &list[0].At, Never: true,
+		f := draft{Code: CodeRetention, Severity: Warning, Culprit: named(OfTopic, topic), Since: &list[0].At, Never: true,
 			Sentence: fmt.Sprintf("%s of %s deleted before being consumed by %s", count(int(records), "record", "records"),
 				topic+map[bool]string{true: " was", false: " were"}[records == 1], strings.Join(clients, ", ")),
 			Evidence: map[string]any{"records": records, "asked": list[0].Asked, "logStart": list[0].LogStart,
@@ -47,33 +47,33 @@ func checkConsumerRetention(q *inquiry) {
 // timestampWindow is how long after a deletion of records with old timestamps their producer is presumed to go on.
 const timestampWindow = 10 * time.Minute
 
-// overdueTimestamp returns the timestamp of records that retention has just deleted long after they expired, or "".
-func (q *inquiry) overdueTimestamp(topic string) string {
+// overdueTimestamp returns the timestamp of records that retention has just deleted long after they expired, or zero.
+func (q *inquiry) overdueTimestamp(topic string) time.Time {
 	events, _ := q.recentEvents(report.SuddenRetention, timestampWindow)
 	for _, tp := range slices.SortedFunc(maps.Keys(events), model.TopicPartition.Compare) {
 		for _, e := range events[tp] {
-			if _, rest, found := strings.Cut(e.Detail, "their latest timestamp, "); found && tp.Topic == topic {
-				at, _, _ := strings.Cut(rest, ",")
-				return at
+			if cause := retentionCause(e); cause.Kind == report.BadTimestamp && tp.Topic == topic {
+				return time.UnixMilli(cause.TimestampMs).UTC()
 			}
 		}
 	}
-	return ""
+	return time.Time{}
 }
 
-func isInSeconds(timestamp string) bool { return strings.HasPrefix(timestamp, "1970-") }
+func isInSeconds(timestamp time.Time) bool { return timestamp.Year() == 1970 }
 
 // blameTimestamps replaces the advice to raise the retention if the records had long expired by their own timestamps.
-func (q *inquiry) blameTimestamps(f *Finding, topic string) {
+func (q *inquiry) blameTimestamps(f *draft, topic string) {
 	at := q.overdueTimestamp(topic)
-	if at == "" {
+	if at.IsZero() {
 		return
 	}
-	f.Sentence += "; their timestamps, such as " + at + ", were far older than the retention time"
+	f.Sentence += "; their timestamps, such as " + at.Format(time.RFC3339) + ", were far older than the retention time"
 	if isInSeconds(at) {
 		f.Sentence += ", so a producer probably sets seconds instead of milliseconds"
 	}
-	f.Evidence["timestamp"] = at
+	f.Failure.OldTimestamps = true
+	f.Evidence["timestamp"] = at.Format(time.RFC3339)
 	f.Advice = "Correct the timestamps or the clock of the topic's producers. To have the brokers set the timestamps instead:"
 	f.Command = fmt.Sprintf("tidemark config set %s --topic %s message.timestamp.type=LogAppendTime", q.bootstrap(),
 		legible.ShellWord(topic))
@@ -83,7 +83,7 @@ func (q *inquiry) blameTimestamps(f *Finding, topic string) {
 func checkSuddenRetention(q *inquiry) {
 	events, newest := q.recentEvents(report.SuddenRetention, uncleanWindow)
 	maps.DeleteFunc(events, func(tp model.TopicPartition, _ []report.NodeEvent) bool {
-		return slices.ContainsFunc(q.findings, func(f Finding) bool { return f.Culprit.ID == tp.Topic && f.Evidence["timestamp"] != nil })
+		return slices.ContainsFunc(q.findings, func(f draft) bool { return f.Culprit.Name == tp.Topic && f.Failure.OldTimestamps })
 	})
 	if len(events) == 0 {
 		return
@@ -97,10 +97,11 @@ func checkSuddenRetention(q *inquiry) {
 		records += int64(to - from)
 	}
 	first := slices.MinFunc(slices.Collect(maps.Keys(events)), model.TopicPartition.Compare)
-	f := Finding{Code: CodeSuddenRetention, Severity: Note, Culprit: Culprit{OfTopic, first.Topic}, Since: &newest,
+	f := draft{Code: CodeSuddenRetention, Severity: Note, Culprit: named(OfTopic, first.Topic), Since: &newest,
 		Sentence: fmt.Sprintf("Retention suddenly deleted up to %s from %s (%s: %s)", count(int(records), "record", "records"),
 			count(len(events), "partition", "partitions"), first, events[first][0].Detail),
-		Evidence: map[string]any{"partitions": len(events), "records": records},
+		About:    Subject{Partitions: len(events)},
+		Evidence: map[string]any{"records": records},
 		Advice: "If this was not intended, check the topic's retention.ms, retention.bytes and cleanup.policy, and that its producers " +
 			"set timestamps in milliseconds. The records must be produced again."}
 	if isInSeconds(q.overdueTimestamp(first.Topic)) { // never deliberate
@@ -117,11 +118,12 @@ func (q *inquiry) longerRetention(topic string) string {
 }
 
 // addTimestampSkew reports how far a rejected timestamp is from the brokers' time.
-func (q *inquiry) addTimestampSkew(f *Finding, e *report.Errors) {
-	var ms int64
-	if _, err := fmt.Sscanf(e.Message, "timestamp %d is outside", &ms); err != nil {
+func (q *inquiry) addTimestampSkew(f *draft, e *report.Errors) {
+	cause := causeOf(e)
+	if cause.Kind != report.BadTimestamp {
 		return
 	}
+	ms := cause.TimestampMs
 	now := float64(q.At.UnixMilli())/1000 - e.Ago
 	skew := float64(ms)/1000 - now
 	switch {

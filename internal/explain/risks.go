@@ -15,7 +15,7 @@ import (
 )
 
 // addRisk records a condition that harms no client yet. It never changes the health verdict.
-func (q *inquiry) addRisk(f Finding) {
+func (q *inquiry) addRisk(f draft) {
 	f.Severity, f.Risk = Note, true
 	q.add(f, nil)
 }
@@ -32,13 +32,18 @@ func (q *inquiry) lastExit(id model.BrokerID) (latest report.Exit, ok bool) {
 	return latest, ok
 }
 
-// addExitReason adds the fatal error of a node that is down, unless it has registered again since.
-func (q *inquiry) addExitReason(id model.BrokerID, f *Finding) {
+// addExitCause adds the fatal error of a node that is down, unless it has registered again since. Without one, it adds the
+// handshakes that failed last.
+func (q *inquiry) addExitCause(id model.BrokerID, f *draft) {
 	x, ok := q.lastExit(id)
-	if b := q.Image.Brokers[id]; !ok || b != nil && x.Epoch != b.Epoch && x.Epoch != model.NoBrokerEpoch ||
-		x.Epoch == model.NoBrokerEpoch && q.At.Sub(x.At) > report.RestartWindow {
+	b := q.Image.Brokers[id]
+	registeredSince := b != nil && x.Epoch != b.Epoch && x.Epoch != model.NoBrokerEpoch
+	expired := x.Epoch == model.NoBrokerEpoch && q.At.Sub(x.At) > report.RestartWindow
+	if !ok || registeredSince || expired {
+		q.addLastRefusal(id, f)
 		return
 	}
+	f.Failure.File = fileCause(x.Cause, x.Reason)
 	f.Sentence = fmt.Sprintf("%s exited after a fatal error (%s)", q.nodeLabel(id), x.Reason)
 	f.Evidence["exitReason"], f.Advice, f.Never = x.Reason, "Fix the cause of that error, then start the node.", true
 }
@@ -60,10 +65,11 @@ func checkCrashLoops(q *inquiry) {
 		}
 		text := fmt.Sprintf("has restarted %d times in %.0f minutes without a clean shutdown", len(epochs[id]),
 			report.RestartWindow.Minutes())
-		f := Finding{Code: CodeCrashLoop, Culprit: brokerCulprit(id), Evidence: map[string]any{"restarts": len(epochs[id])},
+		f := draft{Code: CodeCrashLoop, Culprit: brokerCulprit(id), Evidence: map[string]any{"restarts": len(epochs[id])},
 			Sentence: fmt.Sprintf("Broker %s is in a crash loop: it %s", q.brokerLabel(id), text),
 			Advice:   "Check the end of its log, the kernel log for out-of-memory kills, and its liveness probe."}
 		if x, ok := q.lastExit(id); ok && q.At.Sub(x.At) < report.RestartWindow {
+			f.Failure.File = fileCause(x.Cause, x.Reason)
 			f.Sentence, f.Advice = f.Sentence+" (last fatal error: "+x.Reason+")", "Fix the cause of that error."
 		}
 		if i := q.findingFor(id); i >= 0 {
@@ -88,7 +94,7 @@ func checkDiskSpace(q *inquiry) {
 			if !d.Online || d.Full || d.Total == 0 || !q.dirInScope(n.ID, d.ID) {
 				continue
 			}
-			f := Finding{Code: CodeDiskFilling, Culprit: Culprit{OfDisk, fmt.Sprintf("%d:%s", n.ID, d.Path)},
+			f := draft{Code: CodeDiskFilling, Culprit: diskCulprit(n.ID, d.Path),
 				Sentence: fmt.Sprintf("Log directory %s of broker %d is almost full (%s of %s are free)", d.Path, n.ID,
 					Size(int64(d.Free)),
 					Size(int64(d.Total))),
@@ -126,7 +132,7 @@ func checkRackSpread(q *inquiry) {
 		}
 	}
 	if len(racks) > 0 && len(without) > 0 && q.wholeCluster() {
-		q.addRisk(Finding{Code: CodeConfigMismatch, Culprit: Culprit{OfSetting, "broker.rack"}, Never: true,
+		q.addRisk(draft{Code: CodeConfigMismatch, Culprit: named(OfSetting, "broker.rack"), Never: true,
 			Sentence: fmt.Sprintf("broker.rack is not set on %s, so replicas cannot be spread across racks reliably",
 				nodeList("broker", without)),
 			Advice: "Set broker.rack on every broker."})
@@ -148,16 +154,18 @@ func checkRackSpread(q *inquiry) {
 			}
 		}
 		if shared != "" && len(used) < len(racks) && len(p.Adding)+len(p.Removing) == 0 {
-			if n++; first == nil {
+			n++
+			if first == nil {
 				first, rack = p, shared
 			}
 		}
 	}
 	if first != nil {
-		q.addRisk(Finding{Code: CodeRackShared, Culprit: Culprit{OfTopic, first.TP.Topic}, Never: true,
+		q.addRisk(draft{Code: CodeRackShared, Culprit: named(OfTopic, first.TP.Topic), Never: true,
 			Sentence: fmt.Sprintf("%s several replicas in one rack although another rack has none, such as %s in rack %s",
 				count(n, "partition has", "partitions have"), first.TP, rack),
-			Evidence: map[string]any{"partitions": n, "example": first.TP.String(), "rack": rack},
+			About:    Subject{Partitions: n, Partition: first.TP},
+			Evidence: map[string]any{"rack": rack},
 			Advice:   "A rack failure would take these replicas down together. To spread them:",
 			Command:  "tidemark rebalance " + q.bootstrap() + " --goals racks"})
 	}
@@ -171,7 +179,7 @@ func checkInternalReplication(q *inquiry) {
 	} {
 		single := func(p Placed) bool { return p.TP.Topic == t.name && len(p.Replicas) == 1 }
 		if brokers > 1 && slices.ContainsFunc(q.partitions, single) {
-			q.addRisk(Finding{Code: CodeInternalUnreplicated, Culprit: Culprit{OfTopic, t.name}, Never: true,
+			q.addRisk(draft{Code: CodeInternalUnreplicated, Culprit: named(OfTopic, t.name), Never: true,
 				Sentence: fmt.Sprintf("Topic %s has only 1 replica, so %s fail whenever one broker is down", t.name, t.users),
 				Advice:   "Raise its replication factor:",
 				Command:  fmt.Sprintf("tidemark topics alter %s %s --replication-factor %d", q.bootstrap(), t.name, min(brokers, 3))})
@@ -199,7 +207,7 @@ func checkEmptyBrokers(q *inquiry) {
 			len(q.Image.Brokers[id].CordonedDirs) > 0 {
 			continue
 		}
-		q.addRisk(Finding{Code: CodeBrokerEmpty, Culprit: brokerCulprit(id), Never: true,
+		q.addRisk(draft{Code: CodeBrokerEmpty, Culprit: brokerCulprit(id), Never: true,
 			Sentence: fmt.Sprintf("Broker %s has no replicas, while the other brokers have %d", q.brokerLabel(id), total),
 			Evidence: map[string]any{"replicasElsewhere": total},
 			Advice:   "Existing partitions do not move to a new broker automatically. To move some:",
@@ -219,7 +227,8 @@ func checkHotPartitions(q *inquiry) {
 	for _, n := range q.reports() {
 		for _, t := range n.Traffic {
 			sum := topics[t.Topic]
-			if sum.Topic, sum.BytesPerSecond = t.Topic, sum.BytesPerSecond+t.BytesPerSecond; t.OfBusiest > sum.OfBusiest {
+			sum.Topic, sum.BytesPerSecond = t.Topic, sum.BytesPerSecond+t.BytesPerSecond
+			if t.OfBusiest > sum.OfBusiest {
 				sum.Busiest, sum.OfBusiest = t.Busiest, t.OfBusiest
 			}
 			topics[t.Topic] = sum
@@ -236,7 +245,7 @@ func checkHotPartitions(q *inquiry) {
 			continue
 		}
 		reported++
-		q.addRisk(Finding{Code: CodeHotPartition, Culprit: Culprit{OfTopic, t.Topic},
+		q.addRisk(draft{Code: CodeHotPartition, Culprit: named(OfTopic, t.Topic),
 			Sentence: fmt.Sprintf("Partition %s is hot: it receives %.0f%% of the traffic of the topic's %d partitions "+
 				"(%s/s on broker %d)", tp,
 				100*t.OfBusiest/t.BytesPerSecond, len(topic.Partitions), Size(int64(t.OfBusiest)), p.Leader),

@@ -31,16 +31,16 @@ func checkThrottleConfigs(q *inquiry) {
 				topics = append(topics, r.Name)
 			}
 		}
-		f := Finding{Code: CodeThrottleIdle, Severity: Note, Never: true, Evidence: map[string]any{"rates": strings.Join(rates, ", "),
+		f := draft{Code: CodeThrottleIdle, Severity: Note, Never: true, Evidence: map[string]any{"rates": strings.Join(rates, ", "),
 			"topics": len(topics)}}
 		switch {
 		case len(brokers) > 0 && len(topics) == 0:
-			f.Culprit = Culprit{OfSetting, list}
+			f.Culprit = named(OfSetting, list)
 			f.Sentence = fmt.Sprintf("A replication throttle has no effect: %s is set, but no topic sets %s", rate, list)
 			f.Advice = "Set the throttled replicas on the topics being reassigned (* means all replicas), or remove the rate:"
 			f.Command = q.unset("broker", brokers, rate)
 		case len(brokers) == 0 && len(topics) > 0:
-			f.Culprit = Culprit{OfSetting, rate}
+			f.Culprit = named(OfSetting, rate)
 			f.Sentence = fmt.Sprintf("A replication throttle has no rate: %s %s, but no broker sets %s",
 				count(len(topics), "topic sets", "topics set"), list, rate)
 			f.Advice = "Set the rate on the brokers, or remove the throttled replicas from the topics:"
@@ -103,10 +103,11 @@ func checkUncleanElections(q *inquiry) {
 		if n := q.truncatedRecords(last); n > 0 {
 			cost = count(int(n), "record was", "records were") + " truncated from the other replicas"
 		}
-		q.add(Finding{Code: CodeUncleanElection, Severity: Warning, Culprit: Culprit{OfTopic, tps[0].Topic}, Since: &first.At, Never: true,
+		q.add(draft{Code: CodeUncleanElection, Severity: Warning, Culprit: named(OfTopic, tps[0].Topic), Since: &first.At, Never: true,
 			Sentence: fmt.Sprintf("%s an unclean leader election: %s",
 				count(len(tps), "partition had", "partitions had"), cost),
-			Evidence: map[string]any{"partitions": len(tps), "example": tps[0].String(), "election": last[tps[0]].Detail},
+			About:    Subject{Partitions: len(tps), Partition: tps[0]},
+			Evidence: map[string]any{"election": last[tps[0]].Detail},
 			Advice: "Run tidemark lost-found list on the followers to see the truncated records. " +
 				"If no operator requested the election, set unclean.leader.election.enable=false."}, nil)
 	}
@@ -119,7 +120,7 @@ func checkUncleanElections(q *inquiry) {
 		}
 	}
 	if len(topics) > 0 {
-		q.add(Finding{Code: CodeUncleanAllowed, Severity: Note, Culprit: Culprit{OfSetting, "unclean.leader.election.enable"},
+		q.add(draft{Code: CodeUncleanAllowed, Severity: Note, Culprit: named(OfSetting, "unclean.leader.election.enable"),
 			Sentence: fmt.Sprintf("%s unclean leader election, which can lose committed records",
 				count(len(topics), "topic allows", "topics allow")),
 			Evidence: map[string]any{"topics": len(topics), "example": topics[0]},
@@ -181,10 +182,11 @@ func checkLeaderBalance(q *inquiry) {
 			most = id
 		}
 	}
-	q.add(Finding{Code: CodeLeadersUneven, Severity: Note, Culprit: brokerCulprit(most),
+	q.add(draft{Code: CodeLeadersUneven, Severity: Note, Culprit: brokerCulprit(most),
 		Sentence: fmt.Sprintf("Broker %s leads %d of %d partitions; %s not led by the preferred replica", q.brokerLabel(most), leads[most],
 			len(q.partitions), count(could, "partition is", "partitions are")),
-		Evidence: map[string]any{"leads": leads[most], "notPreferred": could, "partitions": len(q.partitions)},
+		About:    Subject{Partitions: len(q.partitions)},
+		Evidence: map[string]any{"leads": leads[most], "notPreferred": could},
 		Advice:   q.rebalanceAdvice(),
 		Command:  q.electCommand("--preferred")}, nil)
 }

@@ -43,8 +43,11 @@ func checkShareState(q *inquiry) {
 				continue
 			}
 			if cause := q.rootCause(); cause != nil && q.isImpaired(sharePartition(metadata.ShareStateTopic, s.StatePartition)) {
-				cause.attach("shareState", stateFaultText(s), true)
-			} else if faults = append(faults, s); len(faults) == 1 {
+				cause.attach(shareStateFault, stateFaultText(s), true)
+				continue
+			}
+			faults = append(faults, s)
+			if len(faults) == 1 {
 				reporter = n.ID
 			}
 		}
@@ -53,9 +56,10 @@ func checkShareState(q *inquiry) {
 		return
 	}
 	s := faults[0]
-	f := Finding{Code: CodeShareState, Severity: Critical, Culprit: Culprit{OfTopic, metadata.ShareStateTopic},
+	f := draft{Code: CodeShareState, Severity: Critical, Culprit: named(OfTopic, metadata.ShareStateTopic),
 		Sentence: fmt.Sprintf("For %s, %s", About(s.Seconds), stateFaultText(s)),
-		Evidence: map[string]any{"group": s.Group, "example": sharePartition(s.Topic, s.Partition).String(), "operation": s.Operation,
+		About:    Subject{Partition: sharePartition(s.Topic, s.Partition)},
+		Evidence: map[string]any{"group": s.Group, "operation": s.Operation,
 			"message": s.Failure, "reportedBy": reporter, "sharePartitions": len(faults)}}
 	if _, p, ok := q.Image.Partition(sharePartition(metadata.ShareStateTopic, s.StatePartition)); ok {
 		f.Evidence["statePartition"], f.Evidence["coordinator"] = s.StatePartition, p.Leader
@@ -65,7 +69,7 @@ func checkShareState(q *inquiry) {
 		f.Command = fmt.Sprintf("tidemark partitions %s --topic %s", q.bootstrap(), metadata.ShareStateTopic)
 	} else {
 		const factor = "share.coordinator.state.topic.replication.factor"
-		f.Culprit, f.Never = Culprit{OfSetting, factor}, true
+		f.Culprit, f.Never = named(OfSetting, factor), true
 		f.Sentence += "; topic " + metadata.ShareStateTopic + " cannot be created"
 		f.Advice = fmt.Sprintf("The cluster has %s. Add brokers, or lower %s and share.coordinator.state.topic.min.isr on every "+
 			"broker and restart them.", count(len(q.activeBrokers()), "active broker", "active brokers"), factor)
@@ -99,16 +103,16 @@ func checkShareGroups(q *inquiry) {
 		group string
 	}
 	reported := map[kind]int{}
-	add := func(f Finding, group string, tp model.TopicPartition) {
+	add := func(f draft, group string, tp model.TopicPartition) {
 		if !q.has(tp) {
 			return
 		}
 		if i, known := reported[kind{f.Code, group}]; known {
-			q.findings[i].Evidence["sharePartitions"] = q.findings[i].Evidence["sharePartitions"].(int) + 1
+			q.findings[i].harm.sharePartitions++
 			return
 		}
-		f.Severity, f.AffectsClients, f.Culprit = Warning, true, Culprit{OfGroup, group}
-		f.Evidence["example"], f.Evidence["sharePartitions"] = tp.String(), 1
+		f.Severity, f.AffectsClients, f.Culprit = Warning, true, named(OfGroup, group)
+		f.About.Partition, f.harm.sharePartitions = tp, 1
 		reported[kind{f.Code, group}] = len(q.findings)
 		q.add(f, nil)
 	}
@@ -132,8 +136,8 @@ func checkShareGroups(q *inquiry) {
 	}
 }
 
-func (q *inquiry) beyondEndFinding(w report.ShareWindow) Finding {
-	return Finding{Code: CodeShareBeyondEnd,
+func (q *inquiry) beyondEndFinding(w report.ShareWindow) draft {
+	return draft{Code: CodeShareBeyondEnd,
 		Sentence: fmt.Sprintf("Share group %s skips new records of %v: its start offset %d is beyond the log end offset %d", w.Group,
 			sharePartition(w.Topic, w.Partition), w.Start, w.LogEnd),
 		Evidence: map[string]any{"offset": w.Start, "logEnd": w.LogEnd},
@@ -143,8 +147,8 @@ func (q *inquiry) beyondEndFinding(w report.ShareWindow) Finding {
 			legible.ShellWord(fmt.Sprintf("%s:%d", w.Topic, w.Partition)), w.LogEnd, legible.ShellWord(w.Group))}
 }
 
-func (q *inquiry) deadLetterFinding(s report.ShareFault) Finding {
-	return Finding{Code: CodeShareDeadLetters,
+func (q *inquiry) deadLetterFinding(s report.ShareFault) draft {
+	return draft{Code: CodeShareDeadLetters,
 		Sentence: fmt.Sprintf("Share group %s cannot write to its dead-letter topic: %s of %v, from offset %d on, got no dead letter",
 			s.Group, count(int(s.Records), "record", "records"), sharePartition(s.Topic, s.Partition), s.Offset),
 		Evidence: map[string]any{"offset": s.Offset, "records": s.Records, "message": s.Failure, "lastSecondsAgo": int(s.Ago)},
@@ -154,10 +158,11 @@ func (q *inquiry) deadLetterFinding(s report.ShareFault) Finding {
 }
 
 // stalledWindowFinding tells a record that holds up its partition from a window that busy members keep full.
-func stalledWindowFinding(w report.ShareWindow) (f Finding, stalled bool) {
+func stalledWindowFinding(w report.ShareWindow) (f draft, stalled bool) {
 	tp, width := sharePartition(w.Topic, w.Partition), int64(w.End-w.Start)
-	f = Finding{Code: CodeShareStalled, Evidence: map[string]any{"offset": w.Start, "deliveryCount": w.HeadCount, "client": w.Client,
+	f = draft{Code: CodeShareStalled, Evidence: map[string]any{"offset": w.Start, "deliveryCount": w.HeadCount, "client": w.Client,
 		"member": w.Member, "lag": max(int64(w.Readable-w.Start)-w.Finished, 0), "inFlight": w.InFlight, "lockTimeouts": w.LockTimeouts}}
+	f.About = memberSubject(w.Host, w.Client)
 	record := fmt.Sprintf("the record at offset %d (delivery %d of %d)", w.Start, w.HeadCount, w.DeliveryLimit)
 	member := "member " + nameOr(w.Client, w.Member)
 	if w.Head == report.HeadAvailable && w.LockTimeouts > 0 && w.IdleSeconds >= w.LockSeconds+stalledSeconds {

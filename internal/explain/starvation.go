@@ -27,9 +27,9 @@ func (q *inquiry) delayedByCPU(l report.Link) bool {
 }
 
 // starvedFinding replaces the finding about the network of a queried node that gets no report in time.
-func (q *inquiry) starvedFinding(id model.BrokerID) Finding {
+func (q *inquiry) starvedFinding(id model.BrokerID) draft {
 	n := q.Nodes[id]
-	return Finding{Code: CodeCPUBusy, Severity: Warning, Culprit: Culprit{OfHost, q.host(id)},
+	return draft{Code: CodeCPUBusy, Severity: Warning, Culprit: named(OfHost, q.host(id)),
 		Sentence: fmt.Sprintf("%s is starved of CPU (its threads spend %.0f%% of their time waiting to run), and cannot collect the "+
 			"other nodes' reports in time", q.nodeLabel(id), 100*n.CPUWait),
 		Evidence: map[string]any{"cpuWait": n.CPUWait, "pausedShare": n.Pauses.Share},

@@ -22,7 +22,7 @@ func checkStateLimits(q *inquiry) {
 				rejects = "new producers in partitions that have used up their share of"
 				advice = "The broker's log names the partition. Make its clients reuse their producers, lower producer.id.expiration.ms"
 			}
-			q.add(Finding{Code: CodeStateMemoryFull, Severity: Warning, Culprit: brokerCulprit(id),
+			q.add(draft{Code: CodeStateMemoryFull, Severity: Warning, Culprit: brokerCulprit(id),
 				Sentence: fmt.Sprintf("%s is rejecting %s %s", q.nodeLabel(id), rejects, setting),
 				Evidence: map[string]any{"setting": setting, "usedBytes": l.Used, "limitBytes": l.Limit, "rejected": l.Rejected},
 				Advice:   advice + ", or raise " + setting + " and restart the broker."}, nil)

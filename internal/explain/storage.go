@@ -3,7 +3,6 @@ package explain
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/model"
@@ -34,16 +33,18 @@ func stalledByShortage(n *report.Node) bool {
 }
 
 // blockedFiles is the finding for a node whose file operations wait for a resource.
-func (q *inquiry) blockedFiles(n *report.Node) Finding {
-	f := Finding{Code: CodeFilesWait, Severity: Critical, Culprit: q.nodeCulprit(n.ID), Since: &n.ShortSince,
+func (q *inquiry) blockedFiles(n *report.Node) draft {
+	f := draft{Code: CodeFilesWait, Severity: Critical, Culprit: q.nodeCulprit(n.ID), Since: &n.ShortSince,
+		Failure:  failureFacts{File: fileCause(n.ShortCause, n.Short)},
 		Evidence: map[string]any{"error": n.Short},
 		Advice:   "Free up space on the disk named in the error. The broker resumes automatically."}
 	node := q.nodeLabel(n.ID)
-	f.Sentence = fmt.Sprintf("File operations on %s are blocked by a lack of disk space", strings.ToLower(node[:1])+node[1:])
+	blocked := "File operations on " + lowerFirst(node) + " are blocked"
+	f.Sentence = blocked + " by a lack of disk space"
 	if suffix := shortageSuffix(n.Shortage); suffix != "" {
-		f.Sentence, f.Advice = strings.TrimSuffix(f.Sentence, " by a lack of disk space")+suffix, shortageAdvice(n.Shortage)
+		f.Sentence, f.Advice = blocked+suffix, shortageAdvice(n.Shortage)
 	}
-	if strings.Contains(n.Short, "too many open files") {
+	if f.Failure.File.Errno == "EMFILE" {
 		f.Sentence = node + " has no file descriptors left"
 		f.Advice = "Raise the open file limit (LimitNOFILE=, ulimit -n) to 100000 and restart the broker, or close connections."
 	}
@@ -57,7 +58,7 @@ func checkMetadataDirs(q *inquiry) {
 		if d == nil || n.Short != "" || !q.nodeInScope(n.ID) {
 			continue
 		}
-		q.add(Finding{Code: CodeDiskFull, Severity: Warning, Culprit: Culprit{OfDisk, fmt.Sprintf("%d:%s", n.ID, d.Path)},
+		q.add(draft{Code: CodeDiskFull, Severity: Warning, Culprit: diskCulprit(n.ID, d.Path),
 			Since:    &d.FullSince,
 			Sentence: fmt.Sprintf("Metadata directory %s of node %d depends on its reserve: %s", d.Path, n.ID, d.Shortage.Problem()),
 			Evidence: map[string]any{"freeBytes": d.Free, "totalBytes": d.Total, "shortage": d.Shortage},
@@ -68,20 +69,21 @@ func checkMetadataDirs(q *inquiry) {
 // checkFailedReplicas reports the replicas that have failed on their own, once per broker and kind.
 func checkFailedReplicas(q *inquiry) {
 	for _, n := range q.reports() {
-		if failed, example := q.failedReplicas(n, false); example != "" {
-			q.add(Finding{Code: CodeReplicaOffline, Culprit: brokerCulprit(n.ID), Never: true,
+		if failed, example := q.failedReplicas(n, false); example != nil {
+			q.add(draft{Code: CodeReplicaOffline, Culprit: brokerCulprit(n.ID), Never: true,
 				Sentence: fmt.Sprintf("Broker %s has taken %s offline (%s)", q.brokerLabel(n.ID),
-					count(len(failed), "replica", "replicas"), example),
+					count(len(failed), "replica", "replicas"), describeFailed(example)),
+				Failure: failureFacts{File: fileCause(example.Cause, example.Reason)},
 				Advice: "Fix the cause, then restart the broker. If only some of a replica's files were removed, restore them, " +
 					"or remove its whole directory while the broker is stopped, so that it is copied from the leader."},
 				q.claim(func(s *symptom) bool {
-					return failed[s.p.TP] != "" && (s.replica == n.ID || s.replica == model.NoBroker)
+					return failed[s.p.TP] != nil && (s.replica == n.ID || s.replica == model.NoBroker)
 				}))
 		}
-		if failed, example := q.failedReplicas(n, true); example != "" {
-			q.add(Finding{Code: CodeSegmentsRemoved, Severity: Warning, Culprit: brokerCulprit(n.ID),
+		if failed, example := q.failedReplicas(n, true); example != nil {
+			q.add(draft{Code: CodeSegmentsRemoved, Severity: Warning, Culprit: brokerCulprit(n.ID),
 				Sentence: fmt.Sprintf("Segment files were removed from %s on broker %s (%s)",
-					count(len(failed), "replica", "replicas"), q.brokerLabel(n.ID), example),
+					count(len(failed), "replica", "replicas"), q.brokerLabel(n.ID), describeFailed(example)),
 				Advice: "To keep these records, stop the broker and remove the replica's whole directory if another replica has them. " +
 					"Restoring the files helps only if the broker has not restarted since their removal. " +
 					"Otherwise all replicas delete them once this broker has restarted and leads. " +
@@ -90,20 +92,24 @@ func checkFailedReplicas(q *inquiry) {
 	}
 }
 
-// failedReplicas returns the reasons of a node's online or offline FailedReplicas, and describes one
-// that is in scope. example is "" if none is.
-func (q *inquiry) failedReplicas(n *report.Node, online bool) (failed map[model.TopicPartition]string, example string) {
-	failed = map[model.TopicPartition]string{}
+// failedReplicas returns a node's online or offline FailedReplicas, and one that is in scope. example is nil if none is.
+func (q *inquiry) failedReplicas(n *report.Node, online bool) (
+	failed map[model.TopicPartition]*report.FailedReplica, example *report.FailedReplica) {
+	failed = map[model.TopicPartition]*report.FailedReplica{}
 	for _, r := range n.FailedReplicas {
 		if r.Online == online {
-			failed[model.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = r.Reason
+			failed[model.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = &r
 		}
 	}
 	if len(failed) == 0 || q.scope.Broker != nil && *q.scope.Broker != n.ID {
-		return nil, ""
+		return nil, nil
 	}
-	if i := slices.IndexFunc(q.partitions, func(p Placed) bool { return failed[p.TP] != "" }); i >= 0 {
-		example = fmt.Sprintf("%s: %s", q.partitions[i].TP, failed[q.partitions[i].TP])
+	if i := slices.IndexFunc(q.partitions, func(p Placed) bool { return failed[p.TP] != nil }); i >= 0 {
+		example = failed[q.partitions[i].TP]
 	}
 	return failed, example
+}
+
+func describeFailed(r *report.FailedReplica) string {
+	return fmt.Sprintf("%s: %s", model.TopicPartition{Topic: r.Topic, Partition: r.Partition}, r.Reason)
 }

@@ -13,7 +13,7 @@ func checkStrays(q *inquiry) {
 			if !d.Online || d.Strays == 0 || q.scope.Broker != nil && *q.scope.Broker != n.ID {
 				continue
 			}
-			f := Finding{Code: CodeStrayReplicas, Culprit: Culprit{OfDisk, fmt.Sprintf("%d:%s", n.ID, d.Path)}, Never: true,
+			f := draft{Code: CodeStrayReplicas, Culprit: diskCulprit(n.ID, d.Path), Never: true,
 				Sentence: fmt.Sprintf("Log directory %s of broker %d has %s (%s)", d.Path, n.ID,
 					count(d.Strays, "stray replica", "stray replicas"), Size(d.StrayBytes)),
 				Evidence: map[string]any{"strays": d.Strays, "strayBytes": d.StrayBytes, "displaced": d.StraysDisplaced},

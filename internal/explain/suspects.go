@@ -21,12 +21,11 @@ const (
 // DefaultEntity stands for the default user, client ID or IP address of a quota.
 const DefaultEntity = "<default>"
 
-// subject is what a finding is about, as far as a change can be related to it.
-type subject struct {
-	*Finding
-	errors []*report.Errors // that it reports
-	nodes  []model.BrokerID
-	onset  time.Time
+// occurrence is where and when a finding began, which a change must fit to be its suspect.
+type occurrence struct {
+	*draft
+	nodes []model.BrokerID
+	onset time.Time
 }
 
 // nameSuspects adds to each finding the latest change that can have caused it and preceded its onset.
@@ -35,10 +34,10 @@ func nameSuspects(q *inquiry) {
 	slices.SortStableFunc(changes, func(a, b Change) int { return b.At.Compare(a.At) })
 	for i := range q.findings {
 		f := &q.findings[i]
-		if len(changes) == 0 || f.Evidence["changed"] != nil || f.Evidence["aclChanged"] != nil {
+		if len(changes) == 0 || f.suspected {
 			continue
 		}
-		s := q.subjectOf(f)
+		s := q.occurrenceOf(f)
 		// A restart can cause almost anything, so a change that fits the fault comes first.
 		for _, restarts := range []bool{false, true} {
 			k := slices.IndexFunc(changes, func(c Change) bool {
@@ -59,15 +58,16 @@ func (q *inquiry) ownChanges() (out []Change) {
 	for _, n := range q.reports() {
 		for _, c := range n.Changes {
 			out = append(out, Change{Kind: c.Kind, At: q.At.Add(-time.Duration(c.Ago * float64(time.Second))),
-				Of: fmt.Sprint("broker ", n.ID), Setting: wordList(c.Names), OldVersion: c.OldVersion, NewVersion: c.NewVersion})
+				Of: OfBrokerID(n.ID), Setting: wordList(c.Names), settings: c.Names,
+				OldVersion: c.OldVersion, NewVersion: c.NewVersion})
 		}
 	}
 	return out
 }
 
-func (q *inquiry) subjectOf(f *Finding) subject {
-	s := subject{Finding: f, errors: f.errors, onset: q.At}
-	for _, e := range s.errors {
+func (q *inquiry) occurrenceOf(f *draft) occurrence {
+	s := occurrence{draft: f, onset: q.At}
+	for _, e := range s.harm.errors {
 		if first := q.At.Add(-time.Duration((e.Ago + e.Seconds) * float64(time.Second))); first.Before(s.onset) {
 			s.onset = first
 		}
@@ -76,71 +76,66 @@ func (q *inquiry) subjectOf(f *Finding) subject {
 	if f.Since != nil && f.Code != CodeCertificateExpired { // an expired certificate may have just been loaded
 		s.onset = *f.Since
 	}
-	var id model.BrokerID
-	if _, err := fmt.Sscanf(f.Culprit.ID, "%d", &id); err == nil &&
-		slices.Contains([]CulpritKind{OfBroker, OfController, OfDisk}, f.Culprit.Kind) {
-		s.nodes = []model.BrokerID{id}
+	if len(f.Culprit.Nodes) > 0 && f.Culprit.Kind != OfNetwork {
+		s.nodes = f.Culprit.Nodes[:1]
 	}
 	return s
 }
 
-// loadCodes are the findings that the traffic of a reassignment can cause.
-var loadCodes = []Code{CodeRequestsSlow, CodeWritesWait, CodeFallsBehind, CodeFollowerDisk, CodeLeaderDisk, CodeDiskFull, CodeDiskFilling,
-	CodeFetchersBusy, CodeBrokerDegraded}
-
-// groupCodes are the findings about a consumer group.
-var groupCodes = []Code{CodeGroupStalled, CodeGroupRebalancing, CodeGroupFallsBehind}
-
 // mayFollow reports whether a change can cause this kind of fault, for this client, topic or node.
-func (s subject) mayFollow(c Change) bool { // flat switch
-	onNode := slices.ContainsFunc(s.nodes, func(id model.BrokerID) bool { return c.Of == fmt.Sprint("broker ", id) })
-	step, _ := s.Evidence["step"].(report.Step)
+func (s occurrence) mayFollow(c Change) bool { // flat switch
+	onNode := slices.ContainsFunc(s.nodes, func(id model.BrokerID) bool { return c.Of == OfBrokerID(id) })
+	step := s.Failure.Step
 	switch c.Kind {
 	case report.QuotaChanged:
 		return s.limitedBy(c)
 	case report.CredentialChanged:
-		named := slices.ContainsFunc(s.errors, func(e *report.Errors) bool { return strings.Contains(e.Message+" ", " "+c.User+" ") })
+		named := slices.ContainsFunc(s.harm.errors, func(e *report.Errors) bool { return isOfUser(e, c.User) })
 		return step == report.StepAuthenticate && (named || s.Code != CodeClientRejected)
 	case report.CertificateReloaded:
 		return onNode && (step == report.StepTLS || s.Code == CodeCertificateExpired)
 	case report.ReassignmentStarted:
-		return slices.Contains(loadCodes, s.Code) || s.failsOn(c) && s.Code == CodeClientErrors
+		return s.Code.has(followsMoves) || s.failsOn(c) && s.Code == CodeClientErrors
 	case report.PartitionsAdded, report.TopicRemoved, report.TopicRecreated:
-		example, _ := s.Evidence["example"].(string)
-		topic := example[:max(strings.LastIndex(example, "-"), 0)]
-		return s.failsOn(c) && (c.Kind != report.PartitionsAdded || s.Code == CodeClientErrors) ||
-			slices.Contains(groupCodes, s.Code) && c.Of == OfTopicNamed(topic)
+		if s.Code.has(followsTopicChange) {
+			return c.Of == OfTopicNamed(s.About.Partition.Topic)
+		}
+		return s.failsOn(c) && (c.Kind != report.PartitionsAdded || s.Code == CodeClientErrors)
 	case report.FeatureChanged:
-		name, _ := s.Evidence["error"].(string)
-		return strings.HasPrefix(name, "UNSUPPORTED_VERSION") || s.Code == CodeRegistrationRejected && s.Culprit.Kind == OfBroker
+		brokerRejected := s.Code == CodeRegistrationRejected && s.Culprit.Kind == OfBroker
+		return brokerRejected || s.Failure.KafkaError == "UNSUPPORTED_VERSION"
 	case report.Reconfigured:
 		if s.Culprit.Kind == OfSetting {
-			return strings.Contains(c.Setting, s.Culprit.ID)
+			return c.changed(s.Culprit.Name)
 		}
-		return onNode && len(s.nodes) == 1 && s.Severity != Note && !slices.Contains(unrelatedToRestart, s.Code)
+		return onNode && len(s.nodes) == 1 && s.Severity != Note && !s.Code.has(unrelatedToRestart)
 	}
 	return false
 }
 
-// unrelatedToRestart are the findings that any restart causes, or that none does.
-var unrelatedToRestart = []Code{CodeBrokerStarting, CodeBrokerStopping, CodeCatchingUp, CodeClock, CodeDiskStalled, CodeCertificateExpires}
-
-func (s subject) failsOn(c Change) bool {
-	return slices.ContainsFunc(s.errors, func(e *report.Errors) bool {
+func (s occurrence) failsOn(c Change) bool {
+	return slices.ContainsFunc(s.harm.errors, func(e *report.Errors) bool {
 		return resourceType(e) == "topic" && (c.Of == OfTopicNamed(e.Resource) || c.TopicID.String() == e.Resource)
 	})
 }
 
-func (s subject) limitedBy(c Change) bool {
+func (s occurrence) limitedBy(c Change) bool {
 	if c.Host != "" {
-		return slices.ContainsFunc(s.errors, func(e *report.Errors) bool {
-			return strings.Contains(e.Message, c.Setting) && (c.Host == DefaultEntity || c.Host == e.Host)
+		return slices.ContainsFunc(s.harm.errors, func(e *report.Errors) bool {
+			return causeOf(e).Kind == report.ConnectionRate && (c.Host == DefaultEntity || c.Host == e.Host)
 		})
 	}
-	matches := func(name string) bool {
-		return name == "" || name == DefaultEntity || strings.Contains(" "+s.Culprit.ID+" ", " "+name+" ")
+	matches := func(entity, name string) bool { return entity == "" || entity == DefaultEntity || entity == name }
+	return s.Code == CodeClientThrottled && s.About.Setting == c.Setting && matches(c.User, s.About.User) &&
+		matches(c.ClientID, s.About.ClientID)
+}
+
+// changed reports whether a restart changed a setting.
+func (c Change) changed(setting string) bool {
+	if setting == "listeners" && c.changed("advertised.listeners") { // other nodes see only the latter
+		return true
 	}
-	return s.Code == CodeClientThrottled && s.Evidence["quota"] == c.Setting && matches(c.User) && matches(c.ClientID)
+	return c.Setting == setting || slices.Contains(c.settings, setting)
 }
 
 // describe has no config value, because not every principal may see those.

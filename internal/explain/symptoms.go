@@ -25,22 +25,6 @@ func isOngoing(e *report.Errors) bool {
 	return e.Ago <= recentSeconds/2 && e.Seconds >= sustainedSeconds && e.Active >= sustainedActive
 }
 
-func isDenial(e *report.Errors) bool { return strings.HasSuffix(e.Error, "_AUTHORIZATION_FAILED") }
-
-// senderOf returns the node that sent the requests, judging by the client IDs that nodes use.
-func senderOf(e *report.Errors) (id model.BrokerID, ok bool) {
-	formats := []string{"broker-%d-", "node-%d-", "raft-client-%d"}
-	if slices.Contains(nodeRequests, e.Request) {
-		formats = append(formats, "%d")
-	}
-	for _, format := range formats {
-		if _, err := fmt.Sscanf(e.ClientID, format, &id); err == nil {
-			return id, true
-		}
-	}
-	return 0, false
-}
-
 // collectErrors lists the error series in scope, except those that are part of normal operation.
 func (q *inquiry) collectErrors() {
 	for _, n := range q.reports() {
@@ -54,7 +38,9 @@ func (q *inquiry) collectErrors() {
 	slices.SortStableFunc(q.clientErrors, func(a, b *report.Errors) int { return cmp.Compare(b.Count, a.Count) })
 	for _, e := range q.clientErrors {
 		if len(q.observed) < symptomsMax && q.isSymptom(e) {
-			q.observed = append(q.observed, *e)
+			shown := *e
+			shown.Cause = report.Cause{} // it has parts of the message, which not every principal may see
+			q.observed = append(q.observed, shown)
 		}
 	}
 }
@@ -96,7 +82,8 @@ func describeErrors(list []*report.Errors) string {
 	total := uint64(0)
 	for _, e := range list {
 		requests, nodes, total = addOnce(requests, strings.TrimSuffix(e.Request, "Consumer")), addOnce(nodes, e.Node), total+e.Count
-		if clients = addOnce(clients, clientOf(e)); e.Resource != "" {
+		clients = addOnce(clients, clientOf(e))
+		if e.Resource != "" {
 			resources = addOnce(resources, strings.TrimSpace(resourceType(e)+" "+e.Resource))
 		}
 	}
@@ -116,21 +103,14 @@ func clientOf(e *report.Errors) string {
 	return e.ClientID + " at " + e.Host
 }
 
-// harmless are findings that cannot make requests fail or wait.
-var harmless = []Code{CodeClock, CodeCertificateExpires, CodeCertificateRejected, CodeUncleanElection, CodeRecordsLost, CodeRetention,
-	CodeOlderDirectories, CodeSuddenRetention, CodeTopicDeleted, CodePartitionRecreated,
-	CodeTransactionOpen, CodeTransactionHanging, CodeRegistrationRejected, CodeConfigMismatch, CodeCoordinatorUnavailable,
-	CodeClientErrors, CodeClientRejected, CodeGroupStalled, CodeGroupRebalancing, CodeShareStalled, CodeShareBeyondEnd,
-	CodeShareDeadLetters}
-
 // rootCause returns the most severe finding that can explain failing or slow requests, or nil.
-func (q *inquiry) rootCause() (best *Finding) {
+func (q *inquiry) rootCause() (best *draft) {
 	for i := range q.findings {
 		f := &q.findings[i]
 		if f.Code == CodeClientNetwork && f.Culprit.Kind != OfBroker { // it explains only the symptoms of its own hosts
 			continue
 		}
-		if f.Severity != Note && !slices.Contains(harmless, f.Code) && (best == nil || f.rank() < best.rank()) {
+		if f.Severity != Note && !f.Code.has(neverRootCause) && (best == nil || f.rank() < best.rank()) {
 			best = f
 		}
 	}
@@ -144,21 +124,9 @@ func (q *inquiry) hasCause(e *report.Errors) bool {
 	}
 	cause := q.rootCause()
 	if cause != nil && e.Request == "" {
-		return slices.Contains([]Code{CodeAuthenticationFailed, CodeBrokerRefuses, CodeCertificateExpired, CodeConnectionsFull,
-			CodeNodeUnauthorized, CodeNoController}, cause.Code)
+		return cause.Code.has(closesConnections)
 	}
 	return cause != nil
-}
-
-// attach adds a symptom to its root cause. One that blocks clients makes the cause critical.
-func (f *Finding) attach(key, text string, blocking bool) {
-	if _, known := f.Evidence[key]; !known {
-		f.Evidence[key] = text
-	}
-	if blocking && f.Severity != Critical {
-		f.Severity = Critical
-		f.amend(text)
-	}
 }
 
 // checkErrors reports each error code that clients receive, as part of its root cause if one is known.
@@ -171,16 +139,16 @@ func checkErrors(q *inquiry) {
 		first := q.clientErrors[i]
 		list := q.takeErrors(func(e *report.Errors) bool {
 			return q.isSymptom(e) && e.Error == first.Error &&
-				(e.Request != "" || e.Request == first.Request && e.Resource == first.Resource && failureOf(e) == failureOf(first))
+				(e.Request != "" || e.Request == first.Request && e.Resource == first.Resource && failAlike(e, first))
 		})
 		ongoing := slices.ContainsFunc(list, isOngoing)
 		switch {
 		case first.Request == "" && q.hasCause(first):
-			q.rootCause().attach("closedConnections", first.Message, false)
+			q.rootCause().attach(closedConnections, first.Message, false)
 		case first.Request == "":
 			q.add(q.connectionFinding(list), nil)
 		case q.hasCause(first):
-			q.rootCause().attach("clientErrors", describeErrors(list), ongoing)
+			q.rootCause().attach(failedRequests, describeErrors(list), ongoing)
 		case !slices.ContainsFunc(list, func(e *report.Errors) bool { return !q.hasRegainedMinISR(e) }):
 		default:
 			q.add(q.errorFinding(list, ongoing), nil)
@@ -188,12 +156,13 @@ func checkErrors(q *inquiry) {
 	}
 }
 
-func (q *inquiry) errorFinding(list []*report.Errors, ongoing bool) Finding {
+func (q *inquiry) errorFinding(list []*report.Errors, ongoing bool) draft {
 	e := list[0]
-	f := Finding{Code: CodeClientErrors, Severity: Warning, Culprit: Culprit{OfCluster, "unknown"}, Sentence: describeErrors(list),
-		Evidence: map[string]any{"error": e.Error, "request": e.Request, "message": e.Message, "lastSecondsAgo": int(e.Ago)},
+	f := draft{Code: CodeClientErrors, Severity: Warning, Culprit: named(OfCluster, "unknown"), Sentence: describeErrors(list),
+		Failure:  failureFacts{KafkaError: e.Error},
+		Evidence: map[string]any{"request": e.Request, "message": e.Message, "lastSecondsAgo": int(e.Ago)},
 		Advice:   "No cause is known. Check that broker's log and the recent events:", Command: "tidemark events " + q.bootstrap(),
-		errors: list}
+		harm: harm{errors: list}}
 	if kind := resourceType(e); kind != "" && e.Resource != "" {
 		f.Evidence["resourceType"] = kind
 	}
@@ -202,23 +171,24 @@ func (q *inquiry) errorFinding(list []*report.Errors, ongoing bool) Finding {
 	}
 	switch {
 	case classOf(e) == rejection || e.Error == "UNKNOWN_TOPIC_OR_PARTITION":
-		f.Code, f.Culprit, f.Never = CodeClientRejected, Culprit{OfClient, clientOf(e)}, true
+		f.Code, f.Culprit, f.Never = CodeClientRejected, named(OfClient, clientOf(e)), true
 	case ongoing && classOf(e) == failure:
 		f.Severity = Critical
-	case strings.Contains(e.Error, "COORDINATOR") && e.Error != "NOT_COORDINATOR":
+	case isCoordinatorFault(e):
 		f.Code, f.Severity = CodeCoordinatorUnavailable, Critical
 	}
 	if e.Error == "UNKNOWN_TOPIC_OR_PARTITION" && q.Image.Topics.ByName[e.Resource] == nil && e.Resource != "" &&
 		resourceType(e) == "topic" {
-		f.Culprit, f.Sentence = Culprit{OfTopic, e.Resource}, "Topic "+e.Resource+" does not exist: "+f.Sentence
+		f.Culprit, f.Sentence = named(OfTopic, e.Resource), "Topic "+e.Resource+" does not exist: "+f.Sentence
 		f.Advice = "Correct the topic name in the client, or create the topic:"
-		f.Command = fmt.Sprintf("tidemark topics create %s -- %s", q.bootstrap(), legible.ShellWord(e.Resource))
+		flags := q.bootstrap()
 		if q.config(e.Node, autoCreate) == "true" && q.factorTooHigh(q.Quorum.Leader, defaultFactor) > 0 {
-			f.Culprit = Culprit{OfSetting, defaultFactor}
+			f.Culprit = named(OfSetting, defaultFactor)
 			f.Sentence += "; it cannot be created automatically, because " + defaultFactor + " exceeds the number of brokers"
 			f.Advice = "Add brokers, lower " + defaultFactor + ", or create the topic with fewer replicas:"
-			f.Command = strings.Replace(f.Command, " -- ", fmt.Sprintf(" --replication-factor %d -- ", len(q.activeBrokers())), 1)
+			flags += fmt.Sprintf(" --replication-factor %d", len(q.activeBrokers()))
 		}
+		f.Command = fmt.Sprintf("tidemark topics create %s -- %s", flags, legible.ShellWord(e.Resource))
 	}
 	if t, ok := endedTierFault(q.Nodes[e.Node], e); ok {
 		cause := tierCauseOf(t.Cause)
@@ -231,33 +201,35 @@ func (q *inquiry) errorFinding(list []*report.Errors, ongoing bool) Finding {
 	return f
 }
 
-func (q *inquiry) connectionFinding(list []*report.Errors) Finding {
+func (q *inquiry) connectionFinding(list []*report.Errors) draft {
 	e := list[0]
 	var hosts []string
 	for _, one := range list {
 		hosts = addOnce(hosts, one.Host)
 	}
-	f := Finding{Code: CodeClientRejected, Severity: Warning, Culprit: Culprit{OfClient, e.Host}, Never: true,
+	f := draft{Code: CodeClientRejected, Severity: Warning, Culprit: named(OfClient, e.Host), Never: true,
 		Sentence: fmt.Sprintf("Node %d keeps closing connections from %s on listener %s: %s", e.Node, wordList(hosts), e.Resource,
 			e.Message),
+		About:    Subject{Listener: e.Resource},
 		Evidence: map[string]any{"listener": e.Resource, "connections": e.Count},
 		Advice:   "Correct the client's credentials, security settings or request size, or raise the limit that the reason names.",
-		errors:   list}
+		harm:     harm{errors: list}}
 	if why := failureOf(e); why.step != "" {
-		f.Evidence["step"], f.Advice = why.step, why.advice
+		f.Failure.Step, f.Advice = why.step, why.advice
 	}
 	q.blameCertificate(&f, list)
-	if strings.Contains(e.Message, "not using the Kafka protocol") { // a health check or a scanner
+	if causeOf(e).Kind == report.NotKafka { // a health check or a scanner
 		f.Severity, f.Advice = Note, "Point HTTP health checks at /readyz on the admin API."
 	}
 	return f
 }
 
 // blameCertificate makes a node the culprit if clients reject its certificate, and complete handshakes with other brokers.
-func (q *inquiry) blameCertificate(f *Finding, list []*report.Errors) {
+func (q *inquiry) blameCertificate(f *draft, list []*report.Errors) {
 	e := list[0]
-	if !strings.Contains(e.Message, "rejected this node's certificate") && !strings.Contains(e.Message, unencryptedAlert) ||
-		slices.ContainsFunc(list, func(o *report.Errors) bool { return o.Node != e.Node }) {
+	kind := causeOf(e).Kind
+	rejected := kind == report.NodeCertificateRejected || kind == report.UnencryptedAlert
+	if !rejected || slices.ContainsFunc(list, func(o *report.Errors) bool { return o.Node != e.Node }) {
 		return
 	}
 	if slices.ContainsFunc(q.reports(), func(n *report.Node) bool {
@@ -296,7 +268,8 @@ func checkLatency(q *inquiry) {
 			}) {
 				continue
 			}
-			if nodes = addOnce(nodes, n.ID); l.P99Ms > worst && !blocking {
+			nodes = addOnce(nodes, n.ID)
+			if l.P99Ms > worst && !blocking {
 				worst, text = l.P99Ms, fmt.Sprintf("%s requests on broker %d take %s at the 99th percentile", l.Request, n.ID,
 					millis(l.P99Ms))
 				evidence = map[string]any{"request": l.Request, "medianMs": l.MedianMs, "p99Ms": l.P99Ms, "baselineMs": l.BaselineMs}
@@ -306,7 +279,8 @@ func checkLatency(q *inquiry) {
 			}
 		}
 		for _, u := range n.Unanswered {
-			if nodes = addOnce(nodes, n.ID); !blocking || 1000*u.Seconds > worst {
+			nodes = addOnce(nodes, n.ID)
+			if !blocking || 1000*u.Seconds > worst {
 				blocking, worst = true, 1000*u.Seconds
 				text = fmt.Sprintf("%s requests on node %d have had no response for %s", u.Request, n.ID, About(u.Seconds))
 				evidence = map[string]any{"request": u.Request, "connections": u.Count, "client": u.ClientID}
@@ -317,20 +291,21 @@ func checkLatency(q *inquiry) {
 		return
 	}
 	if cause := q.rootCause(); cause != nil {
-		cause.attach("clientLatency", text, blocking)
+		cause.attach(slowRequests, text, blocking)
 		return
 	}
-	f := Finding{Code: CodeRequestsSlow, Severity: Warning, Culprit: Culprit{OfCluster, "unknown"}, Sentence: text, Evidence: evidence,
+	f := draft{Code: CodeRequestsSlow, Severity: Warning, Culprit: named(OfCluster, "unknown"), Sentence: text, Evidence: evidence,
 		Advice:  "No cause is known. Check for a rise in traffic, and for load on the disks, CPUs and network. To collect profiles:",
 		Command: "tidemark bundle " + q.bootstrap()}
 	if blocking {
 		f.Severity = Critical
 	}
-	if evidence["nodes"] = nodes; len(nodes) > 1 {
+	evidence["nodes"] = nodes
+	if len(nodes) > 1 {
 		f.Sentence += "; " + nodeList("broker", nodes) + " are affected"
 	}
 	if wait := q.Nodes[nodes[0]].CPUWait; wait >= cpuWaitLong {
-		f.Culprit, f.Command = Culprit{OfHost, q.host(nodes[0])}, ""
+		f.Culprit, f.Command = named(OfHost, q.host(nodes[0])), ""
 		f.Sentence += fmt.Sprintf("; the threads of node %d spend %.0f%% of their time waiting for a CPU", nodes[0], 100*wait)
 		f.Advice = "Raise the nodes' CPU limit, add brokers, or reduce the load on the host."
 	}
@@ -342,8 +317,9 @@ func checkReadiness(q *inquiry) {
 	for _, n := range q.reports() {
 		if len(n.NotReady) > 0 && q.rootCause() == nil && q.nodeInScope(n.ID) && n.At.Sub(n.Started) >= startupGrace &&
 			q.Quorum.Leader != model.NoBroker {
-			q.add(Finding{Code: CodeNodeNotReady, Severity: Warning, Culprit: q.nodeCulprit(n.ID),
+			q.add(draft{Code: CodeNodeNotReady, Severity: Warning, Culprit: q.nodeCulprit(n.ID),
 				Sentence: fmt.Sprintf("%s is not ready (%s)", q.nodeLabel(n.ID), strings.Join(n.NotReady, "; ")),
+				Failure:  failureFacts{File: notReadyCause(n)},
 				Advice:   "The process is running. Check its log and its connectivity to the controllers."}, nil)
 		}
 	}

@@ -145,7 +145,8 @@ func TestHealthyOnlyIfObserved(t *testing.T) {
 	} {
 		e := observedCluster()
 		c.change(e)
-		if a := explained(t, e, Scope{}); !strings.HasPrefix(a.Sentence, c.want) || a.Healthy != (name == "observed") || len(a.Findings) > 0 {
+		a := explained(t, e, Scope{})
+		if !strings.HasPrefix(a.Sentence, c.want) || a.Healthy != (name == "observed") || len(a.Findings) > 0 {
 			t.Errorf("%s: %+v", name, a)
 		}
 	}

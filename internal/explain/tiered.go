@@ -118,7 +118,8 @@ func (q *inquiry) tierGroups() (groups []*tierGroup) {
 				i, groups = len(groups), append(groups, &tierGroup{code: code, cause: f.Cause, first: f, store: n.Tier.Store})
 			}
 			g := groups[i]
-			if g.brokers = addOnce(g.brokers, n.ID); f.Since.Before(g.first.Since) {
+			g.brokers = addOnce(g.brokers, n.ID)
+			if f.Since.Before(g.first.Since) {
 				g.first = f
 			}
 			if f.Topic != "" {
@@ -144,14 +145,15 @@ func checkTieredStorage(q *inquiry) {
 	checkDivergedTier(q)
 }
 
-func (q *inquiry) tierFinding(g *tierGroup) Finding {
+func (q *inquiry) tierFinding(g *tierGroup) draft {
 	cause, brokers := tierCauseOf(g.cause), nodeList("broker", g.brokers)
-	f := Finding{Code: g.code, Severity: Warning, Culprit: Culprit{OfStore, g.store}, Since: &g.first.Since, Never: cause.lasting,
+	f := draft{Code: g.code, Severity: Warning, Culprit: named(OfStore, g.store), Since: &g.first.Since, Never: cause.lasting,
 		Advice: cause.advice, Evidence: map[string]any{"cause": g.cause, "message": g.first.Message, "brokers": g.brokers}}
 	subject := brokers
 	if n := len(g.partitions); n > 0 {
-		f.Evidence["partitions"], f.Evidence["example"] = n, g.partitions[0].String()
-		if subject = g.partitions[0].String(); n > 1 {
+		f.About = Subject{Partitions: n, Partition: g.partitions[0]}
+		subject = g.partitions[0].String()
+		if n > 1 {
 			subject += " and " + count(n-1, "other partition", "other partitions")
 		}
 	}
@@ -170,7 +172,7 @@ func (q *inquiry) tierFinding(g *tierGroup) Finding {
 	case CodeTierObjectLost:
 		f.Severity, f.Sentence = Critical, fmt.Sprintf("Some remote records of %s cannot be read because %s", subject, cause.text)
 	case CodeTierMetadata:
-		f.Culprit = Culprit{OfTopic, metadata.RemoteLogMetadataTopic}
+		f.Culprit = named(OfTopic, metadata.RemoteLogMetadataTopic)
 		f.Sentence = fmt.Sprintf("The remote log metadata is not loaded on %s, so uploads, remote reads and expiry wait", brokers)
 		q.addTimeUntilFull(&f)
 	default:
@@ -184,7 +186,7 @@ func (q *inquiry) tierFinding(g *tierGroup) Finding {
 
 // addTimeUntilFull names the disk that fills first. Followers keep their segments too. Until a directory has a trend,
 // the rate is that at which the broker's backlog has grown since the fault began.
-func (q *inquiry) addTimeUntilFull(f *Finding) {
+func (q *inquiry) addTimeUntilFull(f *draft) {
 	var backlog int64
 	seconds, where := -1.0, ""
 	for _, n := range q.reports() {
@@ -208,7 +210,8 @@ func (q *inquiry) addTimeUntilFull(f *Finding) {
 		return
 	}
 	f.Evidence["secondsUntilFull"], f.Evidence["lagBytes"] = int64(min(seconds, 1e12)), backlog
-	if f.Sentence += fmt.Sprintf("; local segments are kept (%s so far), and ", Size(backlog)); seconds > 365*24*3600 {
+	f.Sentence += fmt.Sprintf("; local segments are kept (%s so far), and ", Size(backlog))
+	if seconds > 365*24*3600 {
 		f.Sentence += "the disks last for more than a year at this rate"
 	} else {
 		f.Sentence += fmt.Sprintf("%s will be full in about %s", where, About(seconds))
@@ -236,12 +239,12 @@ func checkDivergedTier(q *inquiry) {
 		return
 	}
 	d := slices.MaxFunc(all, func(a, b report.TierDiverged) int { return cmp.Compare(a.End-a.Start, b.End-b.Start) })
-	f := Finding{Code: CodeTierDiverged, Severity: Note, Culprit: Culprit{OfTopic, d.Topic},
+	f := draft{Code: CodeTierDiverged, Severity: Note, Culprit: named(OfTopic, d.Topic),
 		Sentence: fmt.Sprintf("An unclean election discarded the records at offsets %d to %d of %s-%d, which now exist only in "+
 			"tiered storage and are not served", d.Start, d.End-1, d.Topic, d.Partition),
-		Evidence: map[string]any{"partitions": len(all)},
-		Advice:   "To salvage the records, download the .log objects before they expire and use tidemark logdump. To list them:",
-		Command:  "tidemark tiered list " + legible.ShellWord(store) + " --topic " + legible.ShellWord(d.Topic)}
+		About:   Subject{Partitions: len(all)},
+		Advice:  "To salvage the records, download the .log objects before they expire and use tidemark logdump. To list them:",
+		Command: "tidemark tiered list " + legible.ShellWord(store) + " --topic " + legible.ShellWord(d.Topic)}
 	q.add(f, nil)
 }
 
@@ -257,7 +260,7 @@ func checkRecoveringTopics(q *inquiry) {
 		return
 	}
 	q.claim(func(s *symptom) bool { return s.replica != model.NoBroker && q.Image.IsRecovering(s.p.TP.Topic) })
-	q.add(Finding{Code: CodeTopicRecovering, Severity: Critical, Culprit: Culprit{OfTopic, topics[0]},
+	q.add(draft{Code: CodeTopicRecovering, Severity: Critical, Culprit: named(OfTopic, topics[0]),
 		Sentence: fmt.Sprintf("Topic %s rejects reads and writes until its recovery from tiered storage finishes", topics[0]),
 		Evidence: map[string]any{"topics": len(topics)},
 		Advice:   "If tidemark tiered recover is no longer running, repeat it, or run tidemark tiered cancel."}, nil)

@@ -97,13 +97,13 @@ func checkTransactions(q *inquiry) {
 	}
 }
 
-func (q *inquiry) transactionFinding(list []BlockingTxn) Finding {
+func (q *inquiry) transactionFinding(list []BlockingTxn) draft {
 	t := list[0]
 	for _, other := range list[1:] {
 		t.Lag, t.Client, t.Groups = t.Lag+other.Lag, max(t.Client, other.Client), slices.Concat(t.Groups, other.Groups)
 	}
 	t.Groups = slices.Compact(slices.Sorted(slices.Values(t.Groups)))
-	f := Finding{Code: CodeTransactionOpen, Severity: Note, Culprit: Culprit{OfClient, fmt.Sprint("producer ", t.ProducerID)},
+	f := draft{Code: CodeTransactionOpen, Severity: Note, Culprit: named(OfClient, fmt.Sprint("producer ", t.ProducerID)),
 		Since: &time.Time{}, Evidence: map[string]any{"producerId": t.ProducerID, "startOffset": t.Start, "lastStableOffsetLag": t.Lag,
 			"client": t.Client}}
 	// Naming the offset means that a command run late cannot hit the producer's next transaction.
@@ -112,11 +112,11 @@ func (q *inquiry) transactionFinding(list []BlockingTxn) Finding {
 	switch {
 	case t.Hanging:
 		f.Code, f.Severity, f.Never, f.Command = CodeTransactionHanging, Critical, true, abort
-		f.Sentence = "A hanging transaction of " + f.Culprit.ID + t.effect(len(list))
+		f.Sentence = "A hanging transaction of " + f.Culprit.Name + t.effect(len(list))
 		f.Advice = "No coordinator will end it, so read_committed consumers and compaction cannot pass it. " +
 			"Abort it in each partition, which discards its records."
 	case t.Owner == nil:
-		f.Sentence = "A transaction of " + f.Culprit.ID + t.effect(len(list))
+		f.Sentence = "A transaction of " + f.Culprit.Name + t.effect(len(list))
 		f.Advice = "Not every transaction coordinator reported, so it is unknown whether the transaction is hanging."
 		f.Command = fmt.Sprintf("tidemark transactions list %s --hanging --topic %s", q.bootstrap(), legible.ShellWord(t.Topic))
 	default:
@@ -136,13 +136,13 @@ func (q *inquiry) transactionFinding(list []BlockingTxn) Finding {
 	return f
 }
 
-func (q *inquiry) addOwner(f *Finding, t BlockingTxn, partitions int) {
+func (q *inquiry) addOwner(f *draft, t BlockingTxn, partitions int) {
 	o := t.Owner
 	age := q.At.Sub(o.Started)
 	if age >= transactionWarnAfter && len(t.Groups) > 0 {
 		f.Severity = Warning
 	}
-	f.Culprit.ID, f.Since, f.Sentence = o.ID, &o.Started, "Transaction "+o.ID+t.effect(partitions)
+	f.Culprit.Name, f.Since, f.Sentence = o.ID, &o.Started, "Transaction "+o.ID+t.effect(partitions)
 	f.Evidence["transactionalId"], f.Evidence["state"], f.Evidence["timeoutMs"] = o.ID, o.State, o.TimeoutMs
 	if o.Decided {
 		f.Sentence += " until its marker is written"

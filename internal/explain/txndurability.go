@@ -24,7 +24,8 @@ func checkPartialCommits(q *inquiry) {
 			if q.At.Sub(p.At) >= report.LossWindow || !q.wholeCluster() && !slices.ContainsFunc(p.Aborted, inScope) {
 				continue
 			}
-			if byProducer[p.ProducerID] = p; p.At.After(newest) {
+			byProducer[p.ProducerID] = p
+			if p.At.After(newest) {
 				newest = p.At
 			}
 			for _, x := range p.Aborted {
@@ -39,7 +40,7 @@ func checkPartialCommits(q *inquiry) {
 	if len(names) == 0 {
 		return
 	}
-	f := Finding{Code: CodePartialCommit, Severity: Warning, Culprit: Culprit{OfClient, names[0]}, Since: &newest, Never: true,
+	f := draft{Code: CodePartialCommit, Severity: Warning, Culprit: named(OfClient, names[0]), Since: &newest, Never: true,
 		Sentence: fmt.Sprintf("%s aborted after %s lost records, and may be partially committed: %s",
 			count(len(names), "transaction was", "transactions were"), metadata.TransactionStateTopic,
 			strings.Join(names[:min(len(names), groupsNamed)], ", ")),
@@ -110,7 +111,7 @@ func checkTransactionFlushing(q *inquiry) {
 		}
 	}
 	if example != "" {
-		q.addRisk(Finding{Code: CodeTransactionsUnflushed, Culprit: Culprit{OfTopic, unflushed[0]}, Never: true,
+		q.addRisk(draft{Code: CodeTransactionsUnflushed, Culprit: named(OfTopic, unflushed[0]), Never: true,
 			Sentence: fmt.Sprintf("Transactions may not survive a power loss of the cluster: "+
 				"flush.messages=1 is set for %s, but not for %s",
 				example, strings.Join(unflushed, " and ")),

@@ -3,7 +3,6 @@ package explain
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"tidemark/internal/diagnosis/report"
@@ -25,7 +24,7 @@ func (q *inquiry) bypasses(host string, leader model.BrokerID) bool {
 	own := q.Nodes[leader]
 	if own == nil || own.Started.IsZero() || own.At.Sub(own.Started) < unreachedAfter || !q.Image.IsActive(leader) ||
 		own.ClientPaths != nil && len(own.ClientPaths.Hosts) >= health.ClientHostsMax ||
-		strings.Contains(q.config(leader, "replica.selector.class"), "Rack") || // it may fetch from a follower
+		isRackAware(q.config(leader, "replica.selector.class")) || // it may fetch from a follower
 		slices.ContainsFunc(own.Errors, func(e report.Errors) bool { return e.Host == host && e.Ago <= lingerSeconds }) {
 		return false
 	}
@@ -53,7 +52,7 @@ func (q *inquiry) unreachedAdvice(id model.BrokerID) string {
 // checkUnreachedLeaders reports a leader without any client, although a working consumer owns partitions that it leads. No
 // broker sees a client that fails to resolve or reach an address, but the coordinator knows where it should be fetching.
 func checkUnreachedLeaders(q *inquiry) {
-	if slices.ContainsFunc(q.findings, func(f Finding) bool { return f.Code == CodeAdvertisedAddress && f.Severity != Note }) {
+	if slices.ContainsFunc(q.findings, func(f draft) bool { return f.Code == CodeAdvertisedAddress && f.Severity != Note }) {
 		return
 	}
 	reports := q.reports()
@@ -63,11 +62,13 @@ func checkUnreachedLeaders(q *inquiry) {
 			if q.hasDataClients(id) || !q.bypasses(a.Host, id) || q.findingFor(id) >= 0 || q.leaderCount(id) == 0 || !q.nodeInScope(id) {
 				continue
 			}
-			q.add(Finding{Code: CodeClientNetwork, Severity: Critical, Culprit: brokerCulprit(id),
+			q.add(draft{Code: CodeClientNetwork, Severity: Critical, Culprit: brokerCulprit(id),
 				Sentence: fmt.Sprintf("Clients do not reach broker %s at %s: it leads %s and receives no Produce or Fetch requests, "+
 					"although group %s on %s owns some of them and consumes from other brokers", q.brokerLabel(id),
 					q.clientAddresses(id), count(q.leaderCount(id), "partition", "partitions"), a.Group, a.Host),
-				Evidence: map[string]any{"fault": "no-connections", "clientHosts": a.Host, "idleSeconds": int(a.Seconds)},
+				harm:     harm{cutOffHosts: []string{a.Host}},
+				Failure:  failureFacts{NoConnections: true},
+				Evidence: map[string]any{"fault": "no-connections", "idleSeconds": int(a.Seconds)},
 				Advice:   q.unreachedAdvice(id)}, nil)
 			q.cutOffHosts = append(q.cutOffHosts, a.Host)
 		}
@@ -92,10 +93,11 @@ func (q *inquiry) reportDeserted(n *report.Node) {
 		}
 		for _, t := range other.Traffic {
 			if q.isWrittenExceptOn(n.ID, t.Topic) {
-				q.add(Finding{Code: CodeClientNetwork, Severity: Warning, Culprit: brokerCulprit(n.ID), AffectsClients: true,
+				q.add(draft{Code: CodeClientNetwork, Severity: Warning, Culprit: brokerCulprit(n.ID), AffectsClients: true,
 					Sentence: fmt.Sprintf("Clients apparently no longer reach broker %s at %s: it receives no Produce or Fetch "+
 						"requests, although all other leaders of topic %s receive records", q.brokerLabel(n.ID), q.clientAddresses(n.ID),
 						t.Topic),
+					Failure:  failureFacts{NoConnections: true},
 					Evidence: map[string]any{"fault": "no-connections", "topic": t.Topic}, Advice: q.unreachedAdvice(n.ID)}, nil)
 				return
 			}
@@ -122,10 +124,9 @@ func (q *inquiry) isWrittenExceptOn(id model.BrokerID, topic string) bool {
 }
 
 // addBypassedLeader points a stalled group's finding at the path to the leader, if the member's host does not use it.
-func (q *inquiry) addBypassedLeader(f *Finding, g report.StalledGroup) {
-	_, p, ok := q.Image.Partition(model.TopicPartition{Topic: g.Topic, Partition: g.Partition})
-	client, _, _ := strings.Cut(g.Client, ", instance ")
-	if host := client[strings.LastIndex(client, " ")+1:]; ok && q.bypasses(host, p.Leader) {
+func (q *inquiry) addBypassedLeader(f *draft) {
+	_, p, ok := q.Image.Partition(f.About.Partition)
+	if ok && len(f.About.Hosts) > 0 && q.bypasses(f.About.Hosts[0], p.Leader) {
 		f.Sentence += fmt.Sprintf("; its host uses other brokers, but sends no Fetch requests to the leader, broker %d", p.Leader)
 		f.Advice = q.unreachedAdvice(p.Leader) + " " + f.Advice
 	}

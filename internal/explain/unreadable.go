@@ -11,7 +11,7 @@ func checkUnreadableMetadata(q *inquiry) {
 	if len(all) == 0 {
 		return
 	}
-	q.add(Finding{Code: CodeMetadataUnreadable, Severity: Warning, Culprit: Culprit{OfController, "metadata"}, Never: true,
+	q.add(draft{Code: CodeMetadataUnreadable, Severity: Warning, Culprit: named(OfController, "metadata"), Never: true,
 		Sentence: fmt.Sprintf("Apache Kafka cannot read %s of the cluster metadata, such as %s",
 			count(len(all), "value", "values"), all[0].Subject),
 		Evidence: map[string]any{"values": len(all), "example": all[0].Subject, "reason": all[0].Err.Error()},

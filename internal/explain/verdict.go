@@ -13,8 +13,8 @@ import (
 
 // verdict returns the headline. The cluster is healthy only if that was observed: the absence of a
 // finding is not enough (invariant 4).
-func (q *inquiry) verdict() (sentence string, healthy bool) {
-	if headline, found := headlineOf(q.findings); found {
+func (q *inquiry) verdict(findings []Finding) (sentence string, healthy bool) {
+	if headline, found := headlineOf(findings); found {
 		return headline, false
 	}
 	partitions := "there are no partitions yet"
@@ -34,7 +34,7 @@ func (q *inquiry) verdict() (sentence string, healthy bool) {
 	}
 	sentence = "All is well: " + partitions + "."
 	risks := 0
-	for _, f := range q.findings {
+	for _, f := range findings {
 		if f.Risk {
 			risks++
 		}
@@ -101,7 +101,7 @@ func addOnce[T comparable](list []T, v T) []T {
 
 // locate records the finding for a fault inside one node or on its network. The node's own replicas
 // and the followers of the partitions that it leads are its symptoms, and no later rule blames them.
-func (q *inquiry) locate(id model.BrokerID, f Finding) {
+func (q *inquiry) locate(id model.BrokerID, f draft) {
 	of := append(q.claimBroker(id), q.claim(func(s *symptom) bool { return s.p.Leader == id && q.Image.IsActive(s.replica) })...)
 	q.located[id] = true
 	if len(of) > 0 || q.nodeInScope(id) {
@@ -110,11 +110,6 @@ func (q *inquiry) locate(id model.BrokerID, f Finding) {
 		}
 		q.add(f, of)
 	}
-}
-
-// amend appends a clause to the sentence of a finding that was already added.
-func (f *Finding) amend(clause string) {
-	f.Sentence = strings.TrimSuffix(f.Sentence, ".") + "; " + clause + "."
 }
 
 func millis(ms float64) string {
@@ -132,7 +127,8 @@ func (q *inquiry) othersMedian(id model.BrokerID, of func(*report.Node) float64)
 			values = append(values, of(n))
 		}
 	}
-	if slices.Sort(values); len(values) == 0 {
+	slices.Sort(values)
+	if len(values) == 0 {
 		return 0
 	}
 	return values[(len(values)-1)/2]

@@ -18,6 +18,8 @@ type NodeEvent struct {
 	Offset    model.Offset   `json:"offset,omitempty"`  // the first one of the last three
 	// BrokerEpoch identifies the registration of Broker; 0 if not reported.
 	BrokerEpoch model.BrokerEpoch `json:"brokerEpoch,omitempty"`
+
+	Cause Cause `json:"cause,omitzero"` // classifies Detail
 }
 
 // Fenced is the NodeEvent.Kind of a broker that the controller took out of service.

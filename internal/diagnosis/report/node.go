@@ -117,6 +117,11 @@ type Node struct {
 	TookMs float64 `json:"tookMs,omitempty"`
 	// Clock is how far the node's clock is ahead of Asker's; Unsure is the margin of error.
 	Clock, Unsure time.Duration `json:"-"`
+
+	// These classify Short, NotReady and TLSReloadErrors.
+	ShortCause      Cause            `json:"shortCause,omitzero"`
+	NotReadyCause   Cause            `json:"notReadyCause,omitzero"`
+	TLSReloadCauses map[string]Cause `json:"tlsReloadCauses,omitempty"`
 }
 
 // ThrottledClient is a client that a node throttles for exceeding a quota.
@@ -126,6 +131,10 @@ type ThrottledClient struct {
 	DelayMs int64   `json:"delayMs"`         // that each request waits, on average
 	Share   float64 `json:"share,omitempty"` // of the recent time during which it was throttled, 0 to 1
 	Text    string  `json:"text"`
+
+	// User and ClientID are the parts of Client.
+	User     string `json:"user,omitempty"`
+	ClientID string `json:"clientId,omitempty"`
 }
 
 // Leaderless is a replica of an offline partition.
@@ -182,6 +191,8 @@ type Dir struct {
 	StrayBytes int64 `json:"strayBytes,omitempty"`
 	// StraysDisplaced have records of a partition whose replica on this broker is empty.
 	StraysDisplaced int `json:"straysDisplaced,omitempty"`
+
+	Cause Cause `json:"cause,omitzero"` // classifies Reason
 }
 
 // Behind is a partition that has a follower in another state than in-sync.
@@ -212,6 +223,8 @@ type Follower struct {
 	LeaderRate  float64              `json:"leaderRate"`
 	SecondsLeft float64              `json:"secondsLeft"`         // per-partition estimate, for earlier releases; -1: not catching up
 	Throttled   int                  `json:"throttled,omitempty"` // percent of the last seconds, by its own replication quota
+
+	Cause Cause `json:"cause,omitzero"` // classifies Why
 }
 
 // Missed records a consumer whose next offset was deleted before it was fetched.
@@ -231,6 +244,8 @@ type FailedReplica struct {
 	Partition int32  `json:"partition"`
 	Reason    string `json:"reason"`
 	Online    bool   `json:"online,omitempty"` // it only lacks closed segments
+
+	Cause Cause `json:"cause,omitzero"` // classifies Reason
 }
 
 // Milliseconds converts a duration for a field whose name ends in Ms.

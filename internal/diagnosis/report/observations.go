@@ -81,6 +81,8 @@ type Errors struct {
 	Seconds   float64        `json:"seconds"`    // from the first error to the last
 	Ago       float64        `json:"agoSeconds"` // since the last
 	Active    int            `json:"active"`     // seconds with an error, of the 16 up to the last
+
+	Cause Cause `json:"cause,omitzero"` // classifies Message
 }
 
 // Latency is the recent response time of one API on one node.
@@ -154,6 +156,8 @@ type Link struct {
 	Retransmits uint32  `json:"retransmits,omitempty"`
 	LossPercent float64 `json:"lossPercent,omitempty"`
 	Receiving   bool    `json:"receiving,omitempty"` // that traffic is making progress
+
+	Cause Cause `json:"cause,omitzero"` // classifies Error
 }
 
 // Refusal is an earlier TLS or SASL handshake that failed.
@@ -161,6 +165,8 @@ type Refusal struct {
 	Error string  `json:"error"`
 	Step  Step    `json:"failedStep"`
 	Ago   float64 `json:"agoSeconds"`
+
+	Cause Cause `json:"cause,omitzero"` // classifies Error
 }
 
 // Advertised is the result of a broker connecting to one of its own advertised client addresses.
@@ -212,6 +218,8 @@ type Exit struct {
 	Epoch  model.BrokerEpoch `json:"epoch"` // NoBrokerEpoch if it was not registered
 	At     time.Time         `json:"at"`
 	Reason string            `json:"reason"`
+
+	Cause Cause `json:"cause,omitzero"` // classifies Reason
 }
 
 // DiskForecast is the trend of a log directory's free space.
@@ -245,6 +253,8 @@ type Rebalancing struct {
 	// PeriodSeconds is the time between its last two joins.
 	PeriodSeconds float64 `json:"periodSeconds"`
 	Alone         bool    `json:"alone,omitempty"` // no other member was affected
+
+	Host string `json:"host,omitempty"` // of Client
 }
 
 // BlockedRebalance is a rebalance that waits for one member.
@@ -256,6 +266,8 @@ type BlockedRebalance struct {
 	// SilentSeconds is the time since the member's last heartbeat, and SessionSeconds its session timeout; 0 if unknown.
 	SilentSeconds  float64 `json:"silentSeconds,omitempty"`
 	SessionSeconds float64 `json:"sessionSeconds,omitempty"`
+
+	Host string `json:"host,omitempty"` // of Client
 }
 
 // StalledGroup is a group whose committed offsets do not advance although records are waiting.
@@ -270,6 +282,8 @@ type StalledGroup struct {
 	Client        string       `json:"client,omitempty"` // its owner; "" if the group has no members
 	Seconds       float64      `json:"seconds"`          // for which records have been waiting, at least
 	CommitSeconds float64      `json:"commitSeconds"`    // the group's commit interval; 0 if unknown
+
+	Host string `json:"host,omitempty"` // of Client
 }
 
 // SlowGroup sums up the partitions on which a group's lag keeps growing although it commits.

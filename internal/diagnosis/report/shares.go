@@ -47,6 +47,8 @@ type ShareWindow struct {
 	Seconds float64 `json:"seconds,omitempty"`
 	// IdleSeconds, only in Shares.Stalled, is for how long the window has delivered nothing, at least.
 	IdleSeconds float64 `json:"idleSeconds,omitempty"`
+
+	Host string `json:"host,omitempty"` // of Client
 }
 
 // Full reports whether records wait because the window has reached its limit.
