@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/partition"
 	"tidemark/internal/producer"
 	"tidemark/internal/record"
+	"tidemark/test/level"
 )
 
 // TestRandomClusters has three brokers replicate for each other while they are
@@ -22,7 +23,7 @@ import (
 // deleted and made again. In the end all three have the same logs, which hold
 // whatever was acknowledged, and nothing is left of deleted topics.
 func TestRandomClusters(t *testing.T) {
-	seeds := historySeeds(30)
+	seeds := historySeeds(level.Size(10, 30))
 	acked := 0
 	for _, seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {

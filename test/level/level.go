@@ -15,6 +15,15 @@ const (
 // IsLong reports whether the long forms were requested, as `make test-long` does.
 func IsLong() bool { return os.Getenv("TIDEMARK_LONG") != "" }
 
+// Size returns quick in `make test`, and full otherwise. A test that calls it runs again, at its
+// full size, in `make test-integration`.
+func Size[T any](quick, full T) T {
+	if testing.Short() {
+		return quick
+	}
+	return full
+}
+
 // Long skips a test that belongs to `make test-long`.
 func Long(t testing.TB) {
 	t.Helper()

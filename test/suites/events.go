@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"tidemark/test/level"
 )
@@ -19,6 +20,7 @@ type events struct {
 	all         bytes.Buffer
 	output      map[string]*strings.Builder // of top-level tests that have not passed; "" is output outside tests
 	tests       []testResult
+	finished    atomic.Int64      // len(tests), for the goroutine that reports progress
 	deferred    map[string]string // tests that a level helper skipped in whole or in part, and for which level
 	unexplained []string          // the findings of test/cluster's log check
 }
@@ -59,6 +61,7 @@ func (e *events) read(line []byte) {
 	status, ends := map[string]status{"pass": passed, "fail": failed, "skip": skipped}[ev.Action]
 	if ends && id != "" && !isSubtest {
 		e.tests = append(e.tests, testResult{ID: id, Status: status, Seconds: ev.Elapsed, Deferred: e.deferred[id] != ""})
+		e.finished.Add(1)
 		if status != failed {
 			delete(e.output, id)
 		}

@@ -19,6 +19,7 @@ const (
 	shared     lane = iota // a few at a time
 	background             // has no deadlines, so it uses the CPU time that the others leave
 	alone                  // after all others
+	first                  // before all others
 )
 
 // suite is the unit that runs, is timed and is resumed: a command, or else tests of one package.
@@ -60,7 +61,10 @@ var slowestFirst = []string{"test/packaging", "internal/node", "internal/group",
 	"test/kafkasuite", "test/mixed", "test/chaos", "internal/cli", "internal/broker", "internal/quorum", "internal/commitlog",
 	"test/apps", "test/dashboards", "test/e2e"}
 
-const simulator = "internal/sim"
+const simulator, mirrorSimulator = "internal/sim", "internal/sim/mirrors"
+
+// toolEnv trades memory for time in the compiler and the linters. Tests keep the default garbage collector.
+var toolEnv = []string{"GOGC=400", "GOMEMLIMIT=2GiB"}
 
 func isPackageTest(t test) bool {
 	return t.plain && (!strings.HasPrefix(t.dir, "test/") || slices.Contains(quickPackages, t.dir))
@@ -85,22 +89,30 @@ func (tr *tree) named(dir, name string) []test {
 	return tr.where(func(t test) bool { return t.dir == dir && t.name == name })
 }
 
+func (tr *tree) inPackage(dir string) []test {
+	return tr.where(func(t test) bool { return t.plain && t.dir == dir })
+}
+
 func plan(tr *tree) map[string][]*suite {
 	return map[string][]*suite{quick: tr.quick(), integration: tr.integration(), long: tr.long()}
 }
 
 func (tr *tree) quick() []*suite {
-	packages := tr.where(func(t test) bool { return isPackageTest(t) && t.dir != simulator })
+	packages := tr.where(func(t test) bool { return isPackageTest(t) && t.dir != simulator && t.dir != mirrorSimulator })
 	return []*suite{
-		{name: "packages", tests: packages, short: true, command: goTest(packages, "-short")},
+		{name: "packages", tests: packages, short: true, env: toolEnv,
+			command: goTest(packages, "-short", "-exec=env -u GOGC -u GOMEMLIMIT")},
+		// With a cold cache, concurrent suites would each compile the same packages.
+		{name: "build", lane: first, env: toolEnv, command: []string{"go", "build", "./internal/..."}},
 		{name: "cluster", tests: tr.where(isQuickCluster), nodes: plainNodes},
 		{name: "lint/format", lane: background, command: []string{"scripts/gofmt"}},
 		{name: "lint/tidy", lane: background, command: []string{"go", "mod", "tidy", "-diff"}},
-		{name: "lint/vet", lane: background, command: []string{"go", "vet", "./..."}},
-		{name: "lint/staticcheck", lane: background, command: []string{"scripts/staticcheck"}},
+		{name: "lint/vet", lane: background, env: toolEnv, command: []string{"go", "vet", "./..."}},
 		{name: "lint/web", lane: background, command: []string{"scripts/web", "check"}, needs: "npm"},
-		{name: "simulator", lane: background, tests: tr.where(func(t test) bool { return t.plain && t.dir == simulator }),
-			short: true, flags: []string{"-test.short", "-seeds=2000"}},
+		{name: "simulator/cluster", lane: background, repeats: "fewer seeds", flags: []string{"-seeds=200"},
+			tests: slices.Concat(tr.named(simulator, "TestCluster"), tr.named(simulator, "TestQuorum"))},
+		{name: "simulator/mirrors", lane: background, repeats: "fewer seeds", flags: []string{"-seeds=12"},
+			tests: tr.named(mirrorSimulator, "TestMirrors")},
 	}
 }
 
@@ -124,6 +136,14 @@ func (tr *tree) integration() []*suite {
 		})),
 		[]*suite{{name: "race-chaos", tests: tr.named("test/chaos", "TestChaos"), nodes: raceNodes, flags: []string{"-seed=2"},
 			repeats: "nodes with the race detector"}},
+		split(byPackage, suite{name: "full/", repeats: "full size"}, tr.where(func(t test) bool {
+			return isPackageTest(t) && t.sized && !t.integration
+		})),
+		[]*suite{
+			{name: "lint/staticcheck", lane: background, env: toolEnv, command: []string{"scripts/staticcheck"}},
+			{name: "simulator/cluster", lane: background, tests: tr.inPackage(simulator), flags: []string{"-seeds=2000"}},
+			{name: "simulator/mirrors", lane: background, tests: tr.inPackage(mirrorSimulator)},
+		},
 		tr.raced(tr.isRaced))
 	for _, s := range all {
 		if slices.Contains(comparesLatencies, s.name) {
@@ -165,7 +185,7 @@ func (tr *tree) long() []*suite {
 	all = append(all, tr.raced(func(t test) bool { return !tr.isRaced(t) })...)
 	for i := range 4 {
 		all = append(all, &suite{name: fmt.Sprint("simulator/", i+1), lane: background, repeats: "more seeds",
-			tests: tr.where(func(t test) bool { return t.plain && t.dir == simulator }),
+			tests: tr.inPackage(simulator),
 			flags: []string{"-seeds=5000", fmt.Sprint("-first=", 2001+5000*i)}})
 	}
 	storm := tr.named("test/mixed", "TestStorm")

@@ -24,13 +24,15 @@ type runner struct {
 	logs, work string
 	began      time.Time
 	out        io.Writer
-	mu         sync.Mutex              // guards out and builds
+	mu         sync.Mutex              // guards out, builds and running
 	builds     map[string]func() error // by output file; each runs once
+	running    map[*suite]*events
 }
 
 func newRunner(tr *tree, logs string, out io.Writer) (*runner, error) {
 	work, err := os.MkdirTemp("", "tidemark-suites-")
 	r := &runner{tree: tr, commit: "unknown", logs: logs, work: work, began: time.Now(), out: out, builds: map[string]func() error{}}
+	r.running = map[*suite]*events{}
 	if commit, err := exec.Command("git", "-C", tr.root, "describe", "--always", "--dirty", "--exclude=*").Output(); err == nil {
 		r.commit = strings.TrimSpace(string(commit))
 	}
@@ -41,6 +43,8 @@ func (r *runner) close() { _ = os.RemoveAll(r.work) }
 
 // run runs all suites, also after a failure. It records no result for a suite that was interrupted.
 func (r *runner) run(ctx context.Context, suites []*suite, jobs int, record func(result) error) error {
+	stopProgress := r.startProgress(progressInterval)
+	defer stopProgress()
 	var errs []error
 	runOne := func(s *suite) {
 		if ctx.Err() != nil {
@@ -56,6 +60,9 @@ func (r *runner) run(ctx context.Context, suites []*suite, jobs int, record func
 		fmt.Fprintf(r.out, "%s%-7s %6.1f s  %s\n", failures, res.Status, res.Seconds, s.name)
 	}
 	in := func(l lane) []*suite { return filter(suites, func(s *suite) bool { return s.lane == l }) }
+	for _, s := range in(first) {
+		runOne(s)
+	}
 	queue := make(chan *suite, len(suites))
 	for _, s := range in(shared) {
 		queue <- s
@@ -92,6 +99,8 @@ func (r *runner) runSuite(ctx context.Context, s *suite) (result, string) {
 		return res, fmt.Sprintf("%s needs %s; make deps installs it\n", s.name, s.needs)
 	}
 	events := newEvents(r.tree.module)
+	untrack := r.track(s, events)
+	defer untrack()
 	command, env, err := r.prepare(ctx, s)
 	if err == nil {
 		dir := r.tree.root
@@ -155,7 +164,7 @@ func (r *runner) build(ctx context.Context, race bool, dir, name string, goArgs 
 		once = sync.OnceValue(func() error {
 			var out strings.Builder
 			command := slices.Concat([]string{"nice", "-n", "10", "go"}, goArgs, []string{"-o", file, "./" + dir})
-			if err := runProcess(ctx, r.tree.root, env, command, &out); err != nil {
+			if err := runProcess(ctx, r.tree.root, slices.Concat(toolEnv, env), command, &out); err != nil {
 				return fmt.Errorf("building %s: %w\n%s", dir, err, &out)
 			}
 			return nil

@@ -29,6 +29,24 @@ func TestEveryTestHasOneLevel(t *testing.T) {
 	contains(t, fmt.Sprint(checkPlan(tr, levels)), e2e[0].tests[0].id()+" 2 times", e2e[1].tests[0].id())
 }
 
+func TestShortFormsRunInFullAtTheIntegrationLevel(t *testing.T) {
+	tr, err := loadTree("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	full := map[string]bool{}
+	for _, s := range tr.integration() {
+		for _, x := range s.tests {
+			full[x.id()] = full[x.id()] || !slices.Contains(s.flags, "-test.short")
+		}
+	}
+	for _, id := range []string{"internal/node.TestLargeRequests", "internal/sim.TestCluster", "internal/sim/mirrors.TestMirrors"} {
+		if !full[id] {
+			t.Errorf("%s does not run in full", id)
+		}
+	}
+}
+
 func contains(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {

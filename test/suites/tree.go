@@ -26,6 +26,7 @@ type test struct {
 	dir, file, name   string
 	plain, race       bool // the builds that include it
 	integration, long bool // it reaches level.Integration; level.Long or level.IsLong
+	sized             bool // it reaches level.Size
 	spawns            bool // it starts goroutines of its own
 	bubble            bool // it reaches testing/synctest
 }
@@ -54,6 +55,7 @@ func loadTree(root string) (*tree, error) {
 	t := &tree{root: root, module: string(module[1]), concurrent: map[string]bool{}}
 	refs := t.references(files)
 	integration, long := refs.users("test/level.Integration"), refs.users("test/level.Long", "test/level.IsLong")
+	sized := refs.users("test/level.Size")
 	spawns, bubbles := refs.users(goroutine), refs.users(bubble)
 	for _, f := range files {
 		if !f.Test {
@@ -66,6 +68,7 @@ func loadTree(root string) (*tree, error) {
 			if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv == nil && testName.MatchString(fn.Name.Name) && fn.Name.Name != "TestMain" {
 				x := test{dir: f.Dir, file: file, name: fn.Name.Name, plain: plain, race: race}
 				x.integration, x.long = integration[x.id()], long[x.id()] || long[f.Dir+".init"] || long[f.Dir+".TestMain"]
+				x.sized = sized[x.id()]
 				x.spawns, x.bubble = spawns[x.id()], bubbles[x.id()]
 				t.tests = append(t.tests, x)
 			}

@@ -24,7 +24,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "run only this seed, with its log")
-	seedsFlag = flag.Uint64("seeds", 120, "number of seeds")
+	seedsFlag = flag.Uint64("seeds", defaultSeeds, "number of seeds")
 )
 
 // extendedSeeds is the bit of the seeds in which the source misbehaves, its epochs may pass the mirror's, the sync promotes, and
@@ -446,6 +446,8 @@ func newWorld(seed uint64, hits map[string]int) *world {
 	return w
 }
 
+const defaultSeeds = 120
+
 // rareStates must each be reached by the default seeds.
 var rareStates = []string{
 	"aborted", "kept by a follower", "keys compared", "local unclean election", "lost", "marker compacted", "purged", "rebuilt", "saved",
@@ -482,7 +484,7 @@ func TestMirrors(t *testing.T) {
 	}
 	t.Log(hits)
 	for _, state := range rareStates {
-		if *seedFlag == 0 && hits[state] == 0 {
+		if *seedFlag == 0 && *seedsFlag >= defaultSeeds && hits[state] == 0 {
 			t.Errorf("no seed reached %q", state)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/record"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/layout"
+	"tidemark/test/level"
 )
 
 const roundTrip = 50 * time.Millisecond
@@ -48,7 +49,7 @@ func TestConcurrentColdReadsShareThreeRoundTrips(t *testing.T) {
 }
 
 func TestOneColdBatchTakesThreeRoundTripsAndFewChunks(t *testing.T) {
-	for off := range model.Offset(10) { // some span two chunks
+	for off := range level.Size[model.Offset](1, 10) { // some span two chunks
 		story(t, func(w *world) {
 			b := w.remote(newLog(true).add(6, 700_000), func(c *Config) { c.ChunkCacheBytes, c.PrefetchBytes = 256<<20, 96<<20 })
 			w.inject("", "", objstore.Fault{Delay: roundTrip})
