@@ -2538,6 +2538,8 @@ components:
           type: string
         limit:
           type: integer
+        lowered:
+          type: boolean
         rejected:
           type: integer
         used:

@@ -7,6 +7,9 @@ const Deadline = 30 * time.Second
 
 // Budget is a node's pools. The zero value is unlimited.
 type Budget struct {
+	// Total counts all of the pools. The node adds its other memory limits.
+	Total *Total
+
 	// Requests is for work that waits for nothing but the CPU and the disk.
 	Requests *Pool
 	// Reports is for the admin API and the web console, which wait for other nodes and for their clients.
@@ -35,9 +38,30 @@ const (
 func New(usable int64) Budget {
 	share, largest := max(usable/16, poolMin), max(usable/3, largestMin)
 	half := max(share/2, poolMin)
-	return Budget{Requests: NewPool("requests", share, largest), Reports: NewPool("reports", share, 0),
-		Relayed: NewPool("relayed", half, 0), Bulk: NewPool("bulk", half, 0),
-		MirrorSources: &Share{name: "mirror-sources", limit: share}}
+	total := NewTotal(usable)
+	return Budget{
+		Total:         total,
+		Requests:      total.newPool("requests", share, largest),
+		Reports:       total.newPool("reports", share, 0),
+		Relayed:       total.newPool("relayed", half, 0),
+		Bulk:          total.newPool("bulk", half, 0),
+		MirrorSources: total.newShare(Use{Name: "mirror-sources", Limit: share}),
+	}
+}
+
+func (t *Total) newPool(name string, limit, largest int64) *Pool {
+	p := NewPool(name, limit, largest)
+	p.inTotal = t.Open(Use{Name: name, Limit: limit})
+	p.inTotal.Observe(p.used)
+	return p
+}
+
+// newShare returns a Share that counts in the total. Its user sizes its buffers once, so its limit is fixed.
+func (t *Total) newShare(u Use) *Share {
+	u.Fixed = true
+	s := &Share{name: u.Name, limit: u.Limit}
+	t.Open(u).Observe(func() int64 { return s.Stats().Held })
+	return s
 }
 
 // Stats returns the numbers of each pool.

@@ -36,9 +36,10 @@ type Meter struct {
 }
 
 // Reserve replaces the reservation with one of n bytes, and waits until they are free. Reserve(0) only
-// releases. The error is ErrTooLarge or wraps that of Abort, and then nothing is held.
+// releases. The error wraps ErrTooLarge, ErrBusy or that of Abort, and then nothing is held.
 func (m *Meter) Reserve(n int64) error {
-	if m.Release(); n == 0 { // invariant 2
+	m.Release() // invariant 2
+	if n == 0 {
 		return nil
 	}
 	if err := m.Abort(false); err != nil || n <= Free || m.Pool == nil {
@@ -55,7 +56,7 @@ func (m *Meter) Reserve(n int64) error {
 	if !granted {
 		if err := m.wait(c); err != nil {
 			m.Pool.abandon(c)
-			return fmt.Errorf("%w (%d MiB needed): %w", ErrBusy, (n-1)>>20+1, err)
+			return fmt.Errorf("%w (%d MiB needed): %w%s", ErrBusy, (n-1)>>20+1, err, m.Pool.inTotal.Note())
 		}
 	}
 	m.held = c
@@ -64,7 +65,8 @@ func (m *Meter) Reserve(n int64) error {
 
 // TryReserve makes the reservation at least n bytes without waiting. If they are not free, it returns false and holds nothing.
 func (m *Meter) TryReserve(n int64) bool {
-	if n <= Free || m.Pool == nil || m.held != nil && m.held.n >= n {
+	holdsEnough := m.held != nil && m.held.n >= n
+	if n <= Free || m.Pool == nil || holdsEnough {
 		return true
 	}
 	m.Release()

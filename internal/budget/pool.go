@@ -21,6 +21,8 @@ type Pool struct {
 	name           string
 	limit, largest int64
 	brief          atomic.Int64 // bytes held outside the queue
+	granted        atomic.Int64 // mu.held + mu.large, for readers that hold another allocator's lock
+	inTotal        *Account     // nil outside a Budget
 
 	mu struct {
 		sync.Mutex
@@ -60,8 +62,18 @@ func (p *Pool) Clamp(n int64) int64 {
 	if p == nil || p.largest == 0 {
 		return n
 	}
-	return min(n, p.largest)
+	return p.clampToTotal(min(n, p.largest))
 }
+
+// clampToTotal limits a reservation to the memory that stored state leaves.
+func (p *Pool) clampToTotal(n int64) int64 {
+	if p.inTotal == nil || n <= p.inTotal.total.requestShare() {
+		return n
+	}
+	return min(n, p.inTotal.total.besideState())
+}
+
+func (p *Pool) used() int64 { return p.granted.Load() + p.brief.Load() }
 
 // takeBrief reserves n bytes without the lock, which would cost a small compressed batch a twentieth of its time.
 func (p *Pool) takeBrief(n int64) bool {
@@ -82,6 +94,11 @@ func (p *Pool) claim(owner Owner, n int64, wait bool) (c *claim, granted bool, e
 		p.mu.rejected++
 		return nil, false, fmt.Errorf("%w: about %d MiB, and this node allows %d MiB", ErrTooLarge, n>>20, p.largest>>20)
 	}
+	if left := p.Clamp(n); left < n { // not ErrTooLarge, which clients do not retry
+		p.mu.rejected++
+		return nil, false, fmt.Errorf("%w (%d MiB needed): stored state leaves %d MiB of the node's total memory limit",
+			ErrBusy, n>>20, left>>20)
+	}
 	a := p.mu.owners[owner]
 	a.claims, a.turn = a.claims+1, max(a.turn, p.mu.turn)+1 // invariant 3
 	p.mu.owners[owner] = a
@@ -91,7 +108,8 @@ func (p *Pool) claim(owner Owner, n int64, wait bool) (c *claim, granted bool, e
 		at--
 	}
 	p.mu.queue = slices.Insert(p.mu.queue, at, c)
-	switch p.grantLocked(); {
+	p.grantLocked()
+	switch {
 	case c.granted:
 	case wait:
 		c.ready = make(chan struct{})
@@ -117,17 +135,21 @@ func (p *Pool) grantLocked() {
 			if full || a.held+c.n > p.limit/2 {
 				return false
 			}
-			if full = p.mu.held+c.n > p.limit; full {
+			full = p.mu.held+c.n > p.limit || !p.inTotal.Fits(p.mu.held+c.n)
+			if full {
 				return false
 			}
 			a.held, p.mu.held = a.held+c.n, p.mu.held+c.n
 			p.mu.owners[c.owner] = a
 		}
-		if c.granted, p.mu.turn = true, max(p.mu.turn, c.turn); c.ready != nil {
+		c.granted = true
+		p.mu.turn = max(p.mu.turn, c.turn)
+		if c.ready != nil {
 			close(c.ready)
 		}
 		return true
 	})
+	p.granted.Store(p.mu.held + p.mu.large)
 }
 
 func (p *Pool) release(c *claim) {
@@ -165,7 +187,8 @@ func (p *Pool) removeLocked(c *claim) {
 	default:
 		a.held, p.mu.held = a.held-c.n, p.mu.held-c.n
 	}
-	if a.claims--; a.claims == 0 {
+	a.claims--
+	if a.claims == 0 {
 		delete(p.mu.owners, c.owner)
 	} else {
 		p.mu.owners[c.owner] = a
@@ -186,5 +209,5 @@ type Stats struct {
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Stats{p.name, p.limit, p.mu.held + p.mu.large + p.brief.Load(), len(p.mu.queue), p.mu.waits, p.mu.rejected}
+	return Stats{p.name, p.limit, p.used(), len(p.mu.queue), p.mu.waits, p.mu.rejected}
 }

@@ -23,8 +23,8 @@ func (b Budget) WithTieredStorage(usable, cache int64) Budget {
 		cache = min(usualCache, usable/16)
 	}
 	cache = max(min(cache, usable/4), least)
-	b.RemoteReads = &Share{name: RemoteReads, limit: max(min(usualReads, usable/32), least)}
-	b.RemoteCache = &Share{name: RemoteCache, limit: cache + cache/2} // the index cache is half as large
+	b.RemoteReads = b.Total.newShare(Use{Name: RemoteReads, Limit: max(min(usualReads, usable/32), least)})
+	b.RemoteCache = b.Total.newShare(Use{Name: RemoteCache, Limit: cache + cache/2, Stored: true}) // the index cache is half as large
 	return b
 }
 

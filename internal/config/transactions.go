@@ -12,6 +12,8 @@ type Transactions struct {
 	Replicas     int16 // transaction.state.log.replication.factor
 	MinISR       int   // transaction.state.log.min.isr
 	SegmentBytes int   // transaction.state.log.segment.bytes
+	// StateBytesSet means that tidemark.transaction.state.max.bytes is explicit, so the total memory limit does not lower it.
+	StateBytesSet bool
 }
 
 func transactions(v values) Transactions {
@@ -32,6 +34,7 @@ func transactions(v values) Transactions {
 		MinISR:       v.int("transaction.state.log.min.isr"),
 		SegmentBytes: v.int("transaction.state.log.segment.bytes"),
 	}
+	_, t.StateBytesSet = v.set["tidemark.transaction.state.max.bytes"]
 	// A small cluster that lowers only the factor of __consumer_offsets could never create the
 	// topic, and its transactional producers would hang.
 	if _, given := v.set["transaction.state.log.replication.factor"]; !given {

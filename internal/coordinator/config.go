@@ -13,9 +13,10 @@ import (
 type Config struct {
 	Memory        *budget.Pool // for resolving regular expressions; nil is unlimited
 	Groups        group.Config
-	StateBytes    int64         // tidemark.group.state.max.bytes; 0 is unlimited
-	CommitTimeout time.Duration // offsets.commit.timeout.ms, 5 s: until an answer is given up
-	BatchBytes    int           // largest batch written, if its records allow; 512 KiB
+	StateBytes    int64           // tidemark.group.state.max.bytes; 0 is unlimited
+	StateAccount  *budget.Account // may lower StateBytes
+	CommitTimeout time.Duration   // offsets.commit.timeout.ms, 5 s: until an answer is given up
+	BatchBytes    int             // largest batch written, if its records allow; 512 KiB
 	// Image is the newest published metadata, never nil.
 	Image  func() *metadata.Image
 	Now    func() time.Time

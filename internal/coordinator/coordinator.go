@@ -49,6 +49,8 @@ func New(cfg Config) *Coordinator {
 		c.state.now = time.Now
 	}
 	c.state.mu.ledger.Limit = cmp.Or(cfg.StateBytes, math.MaxInt64)
+	c.state.account = cfg.StateAccount
+	c.state.account.Observe(c.state.used.Load)
 	c.host = corehost.New(corehost.Options[*group.Core]{
 		Topic: group.OffsetsTopic, Name: "groups", Send: c.changeShareState,
 		Unloaded: func(core *group.Core) {

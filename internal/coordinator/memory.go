@@ -3,22 +3,27 @@ package coordinator
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"tidemark/internal/budget"
 	"tidemark/internal/group"
 )
 
 // MemoryStats describes the memory of a broker's groups.
 type MemoryStats struct {
 	Used, Limit int64
+	Lowered     bool      // Limit is below the setting, because of the node's total memory limit
 	Rejected    int64     // requests, since startup
 	LastAt      time.Time // of the latest rejection
 }
 
 // stateMemory shares a group.Ledger between the partitions of __consumer_offsets, and reports its rejections.
 type stateMemory struct {
-	now func() time.Time
-	log *slog.Logger
+	now     func() time.Time
+	log     *slog.Logger
+	account *budget.Account
+	used    atomic.Int64 // a copy of ledger.Used, which the account reads without mu
 
 	mu struct {
 		sync.Mutex
@@ -32,11 +37,13 @@ func (m *stateMemory) Charge(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.ledger.Charge(bytes)
+	m.used.Store(m.mu.ledger.Used)
 }
 
 func (m *stateMemory) Admit(d group.Demand) group.Admission {
 	const idMax = 200
 	m.mu.Lock()
+	m.mu.ledger.Withheld = m.mu.ledger.Limit - m.account.Lower(m.mu.ledger.Limit)
 	if admission := m.mu.ledger.Admit(d); admission != group.Rejected {
 		m.mu.Unlock()
 		return admission
@@ -51,7 +58,8 @@ func (m *stateMemory) Admit(d group.Demand) group.Admission {
 	m.mu.Unlock()
 	if due { // the client only sees COORDINATOR_NOT_AVAILABLE
 		s := m.stats()
-		m.log.Warn("rejecting requests that add group state; delete unused groups, or raise tidemark.group.state.max.bytes",
+		m.log.Warn("rejecting requests that add group state; delete unused groups, "+
+			"or raise tidemark.group.state.max.bytes"+m.account.Note(),
 			"group", d.Group[:min(len(d.Group), idMax)], "client", d.Owner.String(),
 			"requested", d.Bytes, "used", s.Used, "limit", s.Limit)
 	}
@@ -62,7 +70,8 @@ func (m *stateMemory) stats() MemoryStats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.mu.stats
-	s.Used, s.Limit = m.mu.ledger.Used, m.mu.ledger.Limit
+	s.Used, s.Limit = m.mu.ledger.Used, m.account.Lower(m.mu.ledger.Limit)
+	s.Lowered = s.Limit < m.mu.ledger.Limit
 	return s
 }
 

@@ -22,6 +22,10 @@ func checkStateLimits(q *inquiry) {
 				rejects = "new producers in partitions that have used up their share of"
 				advice = "The broker's log names the partition. Make its clients reuse their producers, lower producer.id.expiration.ms"
 			}
+			if l.Lowered {
+				rejects += " what its total memory limit leaves of"
+				advice = "Other state uses the memory; tidemark_memory_used_bytes shows which. Release that state, add memory"
+			}
 			q.add(draft{Code: CodeStateMemoryFull, Severity: Warning, Culprit: brokerCulprit(id),
 				Sentence: fmt.Sprintf("%s is rejecting %s %s", q.nodeLabel(id), rejects, setting),
 				Evidence: map[string]any{"setting": setting, "usedBytes": l.Used, "limitBytes": l.Limit, "rejected": l.Rejected},

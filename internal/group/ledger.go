@@ -41,20 +41,25 @@ type Memory interface {
 }
 
 // Ledger is the Memory of Cores that run in one goroutine.
-type Ledger struct{ Limit, Used int64 }
+type Ledger struct {
+	Limit, Used int64
+	// Withheld is the part of Limit that the node needs for other state. It does not shrink the margins for rebalances.
+	Withheld int64
+}
 
 // Admit implements Memory.
 func (l *Ledger) Admit(d Demand) Admission {
 	const smallGroup = 8 << 10
 	used, size := l.Used+d.Bytes, d.Size+d.Bytes
+	limit := l.Limit - l.Withheld
 	switch {
-	case d.Size == 0 && used+size > l.Limit-l.Limit/8: // a flood of group IDs leaves memory for existing groups
+	case d.Size == 0 && used+size > limit-limit/8: // a flood of group IDs leaves memory for existing groups
 		return Rejected
-	case used+size <= l.Limit: // a group counts twice against itself, so that it cannot take everything
+	case used+size <= limit: // a group counts twice against itself, so that it cannot take everything
 		return Admitted
 	// Rebalances and transactions release memory and need it back, and a failover can load more than the limit.
 	// A loaded group lacks its pending offsets, and all protocols of its members but one.
-	case size <= d.Granted+min(3*d.Granted+smallGroup, l.Limit/16) && used-l.Limit <= l.Limit/2:
+	case size <= d.Granted+min(3*d.Granted+smallGroup, l.Limit/16) && used-limit <= l.Limit/2:
 		return Overdrawn
 	}
 	return Rejected

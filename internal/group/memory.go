@@ -4,7 +4,7 @@ import "tidemark/internal/model"
 
 // overLimit rejects a request that would exceed the memory limit. Clients retry it, and so recover
 // without a restart when memory is released or the limit is raised.
-var overLimit = Outcome{CoordinatorNotAvailable, "The coordinator has reached tidemark.group.state.max.bytes."}
+var overLimit = Outcome{CoordinatorNotAvailable, "The coordinator has reached tidemark.group.state.max.bytes or its total memory limit."}
 
 // account is what a group has been charged.
 type account struct {
@@ -18,7 +18,8 @@ func (c *Core) LimitBy(m Memory) { c.limit = m }
 
 // beginCounting runs after loading, because the host abandons a Core that fails to load without calling Unload.
 func (c *Core) beginCounting() {
-	if c.memory = c.limit; c.memory == nil {
+	c.memory = c.limit
+	if c.memory == nil {
 		return
 	}
 	for _, g := range c.groups {
@@ -62,7 +63,8 @@ func (c *Core) recountID(id string) {
 func (c *Core) recount(g *group) {
 	const worthRebuilding = 4 << 10
 	a, bytes := &g.account, g.bytes()
-	if a.peak = max(a.peak, bytes); bytes < a.peak/2 && a.peak-bytes > worthRebuilding {
+	a.peak = max(a.peak, bytes)
+	if bytes < a.peak/2 && a.peak-bytes > worthRebuilding {
 		g.rebuildMaps()
 		a.peak = bytes
 	}

@@ -128,6 +128,7 @@ func openBrokers(o Options, id identity, events *status.Tally, requests *server.
 	}
 	lastDefaults, _ := changedRetentionDefaults(c)
 	b.producerMemory.Limit = stateLimit(c.ProducerStateBytes)
+	b.producerMemory.CountIn(stateAccount(b.budget.Total, "producer-state", c.ProducerStateBytes))
 	b.broker, err = broker.Open(broker.Config{
 		Self: c.NodeID, Epoch: func() model.BrokerEpoch { return b.lifecycle.Epoch() }, FS: o.disk, Dirs: logDirs(c, id),
 		Listener: c.InterBrokerListener, Defaults: c.Topics.Defaults, LastDefaults: lastDefaults,
@@ -183,7 +184,8 @@ func (b *brokers) openGroups(o Options, events *status.Tally) {
 	b.groups = coordinator.New(coordinator.Config{Rebalanced: b.rebalances.Add, Groups: c.Groups, CommitTimeout: c.Offsets.CommitTimeout,
 		Image: b.observer.Image, Now: time.Now, TrustedNow: o.clock.Now, Logger: o.Log.With("logger", "group.coordinator"),
 		Memory: o.budget.Requests, OffsetChanged: (&history.OffsetChanges{Events: events}).Add,
-		StateBytes: stateLimit(c.GroupStateBytes), ShareState: b.shareState.Change})
+		StateAccount: stateAccount(o.budget.Total, "group-state", c.GroupStateBytes),
+		StateBytes:   stateLimit(c.GroupStateBytes), ShareState: b.shareState.Change})
 }
 
 func logDirs(c *config.Config, id identity) []broker.Dir {

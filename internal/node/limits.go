@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"tidemark/internal/budget"
 	"tidemark/internal/config"
 	"tidemark/internal/quota"
 	"tidemark/internal/server"
@@ -25,9 +26,9 @@ func (n *Node) openLimits() error {
 	if err != nil {
 		return err
 	}
-	budget := c.RequestBytes
-	if budget <= 0 {
-		budget = max(usableMemory()/4, int64(n.o.Config.Connections.MaxFrame))
+	requestBytes := c.RequestBytes
+	if requestBytes <= 0 {
+		requestBytes = max(usableMemory()/4, int64(n.o.Config.Connections.MaxFrame))
 	}
 	n.files = descriptors()
 	log.Info("connection limits derived from the file descriptor "+
@@ -42,8 +43,11 @@ func (n *Node) openLimits() error {
 		if l == &n.nodes {
 			most = n.files.nodes - shared
 		}
-		l.gate, l.memory = server.NewGate(gate, most, log), server.NewMemory(budget, log)
+		l.gate, l.memory = server.NewGate(gate, most, log), server.NewMemory(requestBytes, log)
 	}
+	total := n.o.budget.Total
+	n.clients.memory.CountIn(total.Open(budget.Use{Name: "client-connections", Limit: requestBytes, Fixed: c.RequestBytes > 0}))
+	n.nodes.memory.CountIn(total.Open(budget.Use{Name: "node-connections", Limit: requestBytes, Fixed: true}))
 	n.clients.gate.ReserveForBrokers(shared)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/broker"
+	"tidemark/internal/budget"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
@@ -27,6 +28,8 @@ func (b *brokers) openTransactions(log *slog.Logger, trustedNow func() time.Time
 		Partition:      func(tp model.TopicPartition) (*partition.Partition, error) { return b.broker.Partition(tp) },
 		NextProducerID: b.producers.Next, WriteOffsetsMarker: b.groups.WriteMarker, Dial: b.dialForTransactions,
 		Logger: log.With("logger", "transaction.coordinator"), TrustedNow: trustedNow,
+		StateAccount: b.budget.Total.Open(budget.Use{Name: "transaction-state", Limit: b.cfg.Transactions.Coordinator.StateBytes,
+			Stored: true, Fixed: b.cfg.Transactions.StateBytesSet}),
 	})
 }
 

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/internal/budget"
 )
 
 // ownHeapLimit is what LimitHeap has set. Unlike GOMEMLIMIT, it does not reduce the usable memory.
@@ -48,6 +50,11 @@ func stateLimit(configured int64) int64 {
 		return configured
 	}
 	return max(usableMemory()/3, least)
+}
+
+// stateAccount adds a limit on stored state to the total, which lowers only a default.
+func stateAccount(total *budget.Total, name string, configured int64) *budget.Account {
+	return total.Open(budget.Use{Name: name, Limit: stateLimit(configured), Stored: true, Fixed: configured > 0})
 }
 
 // cgroupMemoryLimit returns the lowest memory limit of the process's cgroup and its ancestors. The

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/budget"
 	"tidemark/internal/model"
 	"tidemark/internal/producer"
 )
@@ -20,6 +21,7 @@ const overtakingWindow = 10 * time.Second
 type ProducerMemory struct {
 	Limit int64 // tidemark.producer.state.max.bytes
 
+	account                  *budget.Account // may lower Limit for clients
 	used, replicas, rejected atomic.Int64
 	mirrored                 atomic.Int64 // the part of used that came from the sources of mirrors
 	last                     atomic.Pointer[time.Time]
@@ -29,8 +31,15 @@ type ProducerMemory struct {
 // ProducerMemoryStats describes a ProducerMemory.
 type ProducerMemoryStats struct {
 	producer.Usage
+	Lowered  bool      // Limit is below the setting, because of the node's total memory limit
 	Rejected int64     // since startup
 	LastAt   time.Time // of the latest rejection
+}
+
+// CountIn makes m a part of the node's total memory limit. Call it before m is used.
+func (m *ProducerMemory) CountIn(a *budget.Account) {
+	m.account = a
+	a.Observe(m.used.Load)
 }
 
 // Stats returns the zero value if m is nil.
@@ -38,7 +47,8 @@ func (m *ProducerMemory) Stats() (s ProducerMemoryStats) {
 	if m == nil {
 		return s
 	}
-	s.Usage, s.Rejected = m.usage(), m.rejected.Load()
+	s.Usage, s.Rejected = m.clientUsage(), m.rejected.Load()
+	s.Lowered = s.Limit < m.Limit
 	if last := m.last.Load(); last != nil {
 		s.LastAt = *last
 	}
@@ -47,6 +57,13 @@ func (m *ProducerMemory) Stats() (s ProducerMemoryStats) {
 
 func (m *ProducerMemory) usage() producer.Usage {
 	return producer.Usage{Used: m.used.Load(), Limit: m.Limit, Replicas: m.replicas.Load()}
+}
+
+// clientUsage has the limit as lowered by the node's total, which mirrors ignore like all replication.
+func (m *ProducerMemory) clientUsage() producer.Usage {
+	u := m.usage()
+	u.Limit = m.account.Lower(u.Limit)
+	return u
 }
 
 // producerCharge is one replica's part of a ProducerMemory. The zero value counts nothing.
@@ -105,7 +122,8 @@ func (p *Partition) admitProducerLocked(id model.ProducerID, sequence int32) err
 		return nil
 	}
 	now := p.now()
-	if p.mu.producers.HasSpace(m.usage()) {
+	usage := m.clientUsage()
+	if p.mu.producers.HasSpace(usage) {
 		// A new producer may start at any sequence, so a pipelined batch would overtake one that was just rejected.
 		if sequence > 0 && now.Unix() < p.mu.charge.orderedUntil {
 			return fmt.Errorf("%s may have rejected an earlier batch: %w", p.tp, ErrTooManyProducers)
@@ -115,9 +133,9 @@ func (p *Partition) admitProducerLocked(id model.ProducerID, sequence int32) err
 	p.mu.charge.orderedUntil = now.Add(overtakingWindow).Unix()
 	m.rejected.Add(1)
 	m.last.Store(&now)
-	err := fmt.Errorf("%s has %d producers: %w", p.tp, p.mu.producers.Len(), ErrTooManyProducers)
+	err := fmt.Errorf("%s has %d producers: %w%s", p.tp, p.mu.producers.Len(), ErrTooManyProducers, m.account.Note())
 	if next := m.nextLog.Load(); now.Unix() >= next && m.nextLog.CompareAndSwap(next, now.Add(time.Minute).Unix()) {
-		go p.logger.Warn("rejecting new producers", "err", err, "used", m.used.Load(), "limit", m.Limit) // not under mu
+		go p.logger.Warn("rejecting new producers", "err", err, "used", usage.Used, "limit", usage.Limit) // not under mu
 	}
 	return err
 }

@@ -3,9 +3,11 @@ package partition
 import (
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
+	"tidemark/internal/budget"
 	"tidemark/internal/producer"
 )
 
@@ -25,5 +27,25 @@ func TestPipelinedBatchDoesNotOvertakeARejectedOne(t *testing.T) {
 	}
 	if now = now.Add(overtakingWindow); rejects(5) {
 		t.Error("a producer that has expired cannot continue")
+	}
+}
+
+func TestTotalMemoryLimitRejectsNewProducers(t *testing.T) {
+	total := budget.NewTotal(0)
+	total.Open(budget.Use{Stored: true}).Observe(func() int64 { return 1 << 30 })
+	memory := &ProducerMemory{Limit: 64 << 20}
+	memory.CountIn(total.Open(budget.Use{Name: "producer-state", Limit: memory.Limit, Stored: true}))
+	now := time.Unix(1000, 0)
+	p := &Partition{now: func() time.Time { return now }, logger: slog.New(slog.DiscardHandler)}
+	p.mu.producers = producer.New()
+	p.beginCountingProducers(memory)
+	if err := p.admitProducerLocked(7, 0); err != nil {
+		t.Errorf("within the reserved share: %v", err)
+	}
+	memory.used.Add(10 << 20)
+	err := p.admitProducerLocked(7, 0)
+	if !errors.Is(err, ErrTooManyProducers) || !strings.Contains(err.Error(), "producer-state from 64 to 8 MiB") ||
+		!memory.Stats().Lowered {
+		t.Errorf("%v; %+v", err, memory.Stats())
 	}
 }

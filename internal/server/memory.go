@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"tidemark/internal/budget"
 )
 
 const (
@@ -39,7 +41,8 @@ const (
 // Everything that holds memory therefore ends: it is handled, or closed.
 type Memory struct {
 	limit   int64
-	slack   int64 // what a shard keeps to itself
+	account *budget.Account // may lower limit
+	slack   int64           // what a shard keeps to itself
 	log     *slog.Logger
 	waiting atomic.Int32 // connections in mu.queue
 	held    atomic.Int64 // without what shards still have; exact after heldNow
@@ -87,14 +90,23 @@ func NewMemory(limit int64, log *slog.Logger) *Memory {
 	return &Memory{limit: limit, slack: min(1<<20, limit/16/int64(shards)), log: log, shards: make([]memoryShard, shards)}
 }
 
+// CountIn makes m a part of the node's total memory limit. Call it before m is used.
+func (m *Memory) CountIn(a *budget.Account) {
+	m.account = a
+	a.Observe(m.held.Load)
+}
+
+// fits reports whether connections may hold that many bytes in all.
+func (m *Memory) fits(bytes int64) bool { return bytes <= m.limit && m.account.Fits(bytes) }
+
 // scarce reports whether who wants more than freeBuffer has to wait.
-func (m *Memory) scarce() bool { return m.waiting.Load() > 0 || m.held.Load() >= m.limit }
+func (m *Memory) scarce() bool { return m.waiting.Load() > 0 || !m.fits(m.held.Load()+1) }
 
 // take counts n bytes, unless memory is scarce: exactly, since they are many.
 func (m *Memory) take(n int64) bool {
 	for {
 		held := m.held.Load()
-		if held+n > m.limit || m.waiting.Load() > 0 {
+		if !m.fits(held+n) || m.waiting.Load() > 0 {
 			return false
 		}
 		if m.held.CompareAndSwap(held, held+n) {
@@ -141,7 +153,7 @@ func (m *Memory) heldNow() int64 {
 func (m *Memory) grantLocked() {
 	for len(m.mu.queue) > 0 {
 		t := m.mu.queue[0]
-		if m.heldNow()+t.more > m.limit {
+		if !m.fits(m.heldNow() + t.more) {
 			if m.mu.beyond {
 				return
 			}
@@ -204,8 +216,8 @@ func (m *Memory) join(t *turn) {
 	}
 	m.mu.Unlock()
 	if tell {
-		m.log.Warn("request memory is exhausted; pausing reads until other requests complete (queued.max.request.bytes)",
-			"held", m.held.Load(), "limit", m.limit)
+		m.log.Warn("request memory is exhausted; pausing reads until other requests complete (queued.max.request.bytes)"+m.account.Note(),
+			"held", m.held.Load(), "limit", m.account.Lower(m.limit))
 	}
 }
 
@@ -239,7 +251,7 @@ func (m *Memory) serves(s *Server) {
 // that hold memory with requests that don't arrive or answers that aren't read.
 func (m *Memory) relieve() {
 	m.mu.Lock()
-	need := m.heldNow() - m.limit
+	need := m.heldNow() - m.account.Lower(m.limit)
 	waited := len(m.mu.queue) > 0
 	if m.mu.watched = waited || need > 0 && m.answers.Load() > 0; !m.mu.watched {
 		m.mu.Unlock()
@@ -304,8 +316,8 @@ type MemoryStats struct {
 
 // Stats returns the current numbers.
 func (m *Memory) Stats() MemoryStats {
-	out := MemoryStats{Limit: m.limit, Held: max(0, m.heldNow()), Waiting: int(m.waiting.Load()), Throttled: m.throttled.Load(),
-		Evicted: m.evicted.Load()}
+	out := MemoryStats{Limit: m.account.Lower(m.limit), Held: max(0, m.heldNow()), Waiting: int(m.waiting.Load()),
+		Throttled: m.throttled.Load(), Evicted: m.evicted.Load()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out.WaitTime = time.Duration(m.waited.Load())

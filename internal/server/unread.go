@@ -76,7 +76,7 @@ func (m *Memory) owe(conn uint64, n int) {
 	if m.answers.Add(int64(n)) > m.limit && m.shedding.CompareAndSwap(false, true) {
 		go m.shed()
 	}
-	if m.held.Load() > m.limit {
+	if !m.fits(m.held.Load()) {
 		m.mu.Lock()
 		m.watchLocked()
 		m.mu.Unlock()

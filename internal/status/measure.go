@@ -37,6 +37,7 @@ func (c *Collector) Numbers() *Numbers {
 	out.RequestLog, out.Clients = c.o.RequestLog.Totals(), c.o.Requests.BusiestClients(time.Now())
 	out.Allowed, out.Denied = c.o.Requests.Judged()
 	out.Certificates, out.Pools = c.certificates(), c.o.Budget.Stats()
+	out.TotalMemory = c.o.Budget.Total.Stats()
 	parts := c.parts.Load()
 	if parts == nil {
 		return out

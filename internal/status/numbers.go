@@ -49,6 +49,7 @@ type Numbers struct {
 	Listeners    []ListenerNumbers
 	Sides        []SideNumbers
 	Pools        []budget.Stats
+	TotalMemory  budget.TotalStats
 	Quotas       []throttle.Usage
 	RequestLog   requestlog.Totals
 	Clients      []report.ClientRates

@@ -14,7 +14,9 @@ func (p *Parts) stateLimits(now time.Time) []report.StateLimit {
 	}
 	groups, producers := p.Broker.Groups.Memory(), p.Broker.Producers.Stats()
 	return slices.DeleteFunc([]report.StateLimit{
-		{Kind: report.GroupState, Used: groups.Used, Limit: groups.Limit, Rejected: groups.Rejected, Last: groups.LastAt},
-		{Kind: report.ProducerState, Used: producers.Used, Limit: producers.Limit, Rejected: producers.Rejected, Last: producers.LastAt},
+		{Kind: report.GroupState, Used: groups.Used, Limit: groups.Limit, Rejected: groups.Rejected, Last: groups.LastAt,
+			Lowered: groups.Lowered},
+		{Kind: report.ProducerState, Used: producers.Used, Limit: producers.Limit, Rejected: producers.Rejected, Last: producers.LastAt,
+			Lowered: producers.Lowered},
 	}, func(l report.StateLimit) bool { return now.Sub(l.Last) > 5*time.Minute })
 }

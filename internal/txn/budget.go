@@ -64,13 +64,16 @@ func (c *Core) charge(o owner, bytes int64) {
 	before := len(c.accounts)
 	for _, a := range o.accounts() {
 		u := c.accounts[a]
-		if u.bytes += bytes; u.bytes == 0 {
+		u.bytes += bytes
+		if u.bytes == 0 {
 			delete(c.accounts, a)
 		} else {
 			c.accounts[a] = u
 		}
 	}
-	c.bytes += bytes + accountBytes*int64(len(c.accounts)-before)
+	growth := bytes + accountBytes*int64(len(c.accounts)-before)
+	c.bytes += growth
+	c.chargeBroker(growth)
 }
 
 func (c *Core) pressure(o owner) int64 {
@@ -90,7 +93,7 @@ func (c *Core) unattributed(o owner) int64 {
 	return c.accounts[owner{prefix: o.prefix}.prefixAccount()].bytes
 }
 
-func (c *Core) overBudget(o owner) bool { return c.pressure(o) >= c.cfg.StateBytes }
+func (c *Core) overBudget(o owner) bool { return c.pressure(o) >= c.cfg.StateBytes || !c.fitsBroker(o) }
 
 // exempt reports whether a transaction may have these partitions although its owner is over the budget.
 func (c *Core) exempt(partitions []model.TopicPartition) bool {
@@ -117,7 +120,7 @@ func (c *Core) reserve(o owner, id string, now time.Time) error {
 			c.evict(o, min(c.evictable(o), c.cfg.StateBytes/prefixShare), now)
 		}
 	}
-	if c.pressure(o)+int64(entryBytes+len(id)) > c.cfg.StateBytes {
+	if c.pressure(o)+int64(entryBytes+len(id)) > c.cfg.StateBytes || !c.fitsBroker(o) {
 		return ErrOverBudget
 	}
 	return nil
@@ -133,7 +136,8 @@ func (c *Core) evict(o owner, bytes int64, now time.Time) {
 	slices.SortStableFunc(victims, func(a, b *entry) int { return cmp.Compare(a.Updated, b.Updated) })
 	var report Evicted
 	for _, e := range victims {
-		if bytes -= e.size(); bytes < 0 {
+		bytes -= e.size()
+		if bytes < 0 {
 			break
 		}
 		report = Evicted{report.Count + 1, e.id}

@@ -25,6 +25,8 @@ type Core struct {
 	bytes int64             // estimated memory of ids and accounts
 
 	accounts map[account]usage
+	limit    Memory // of LimitBy, or nil
+	memory   Memory // limit, from Loaded until Unload
 
 	staged    []*entry // pending transitions that the current call will write
 	writes    map[uint64][]*entry
@@ -97,6 +99,7 @@ func (c *Core) Replay(r coreio.Record) error {
 
 // Loaded starts the survey, and resumes the transactions that the previous coordinator decided but didn't complete.
 func (c *Core) Loaded(now time.Time) coreio.Effects {
+	c.beginCounting()
 	c.startSurvey(now)
 	for _, e := range selectEntries(c.open, func(e *entry) bool { return e.State.prepared() }) {
 		c.sendMarkers(e)

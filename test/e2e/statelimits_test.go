@@ -34,7 +34,7 @@ func topicIDOf(t *testing.T, cl *kgo.Client, topic string) [16]byte {
 // acceptedUntil returns how many requests succeed before one fails with want.
 func acceptedUntil(t *testing.T, want error, send func(i int) error) int {
 	t.Helper()
-	for i := range 500 {
+	for i := range 4000 {
 		if err := send(i); err == want {
 			return i
 		} else if err != nil {
@@ -137,4 +137,59 @@ func TestProducerIDFloodStopsInItsPartition(t *testing.T) {
 		_, metrics, _ := node.Get("/metrics")
 		return strings.Contains(metrics, "tidemark_producer_state_bytes 576\n")
 	})
+}
+
+// With 256 MiB, the default limits for transactional IDs and groups add up to 597 MiB, and the total leaves them 120.
+func TestStateOfSeveralKindsSharesTheTotalMemory(t *testing.T) {
+	t.Parallel()
+	env := []string{"GOMEMLIMIT=256MiB"}
+	c := cluster.New(t, cluster.Options{Nodes: 1, Env: env,
+		Settings: []string{"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"}})
+	node := c.Node(1)
+	cluster.CreateTopic(t, node.Addr(), "orders", 1, 1, nil)
+	cl := cluster.Client(t, node.Addr())
+	defer cl.Close()
+	id := topicIDOf(t, cl, "orders")
+	job := func(i int) string { return fmt.Sprint("job-", i, strings.Repeat("x", 30_000)) }
+	commit := func(i int) error {
+		req := &kmsg.OffsetCommitRequest{Group: job(i), Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "orders", TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}}
+		return kerr.ErrorForCode(sendDirectly(t, cl, req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+	}
+	initProducer := func(i int) error {
+		req := &kmsg.InitProducerIDRequest{TransactionalID: new(job(i)), TransactionTimeoutMillis: 60_000,
+			ProducerID: -1, ProducerEpoch: -1}
+		return kerr.ErrorForCode(sendDirectly(t, cl, req).(*kmsg.InitProducerIDResponse).ErrorCode)
+	}
+	awaitKnownClients := func() {
+		for kind, send := range []func(int) error{commit, initProducer} {
+			wait.For(t, 3*time.Minute, func() error {
+				sendDirectly(t, cl, &kmsg.FindCoordinatorRequest{CoordinatorType: int8(kind), CoordinatorKeys: []string{"a"}})
+				return send(0)
+			})
+		}
+	}
+
+	awaitKnownClients()
+	ids := acceptedUntil(t, kerr.CoordinatorNotAvailable, initProducer)
+	groups := acceptedUntil(t, kerr.CoordinatorNotAvailable, commit)
+	if mib := (ids + groups) * 30_000 >> 20; mib < 100 || mib > 120 {
+		t.Errorf("%d transactional IDs and %d groups were accepted, about %d MiB", ids, groups, mib)
+	}
+	wantStateLimitReported(t, node, "group", "total memory limit of 192 MiB lowers the limit for group-state from 85")
+	out, _ := cluster.TryRun(t, "", "explain", "--bootstrap-server", node.Addr())
+	if !strings.Contains(out, "tidemark_memory_used_bytes") {
+		t.Error("explain does not point to the other state")
+	}
+	cluster.Run(t, strings.Repeat("v", 500_000)+"\n", "produce", "orders", "--bootstrap-server", node.Addr())
+
+	node.Kill()
+	node.Start(env...)
+	node.WaitReady()
+	awaitKnownClients()
+	if err := commit(groups + 1); err != kerr.CoordinatorNotAvailable {
+		t.Errorf("a new group after the restart: %v", err)
+	}
+	cluster.Run(t, "", "groups", "delete", job(1), "--yes", "--bootstrap-server", node.Addr())
+	wait.For(t, time.Minute, func() error { return commit(1) })
 }

@@ -71,6 +71,14 @@ var connectionRows = []*Metric{
 	{Name: "tidemark_request_memory_evictions_total", Kind: Counter, Labels: []string{"side"},
 		Help: "connections closed to reclaim memory held by stalled requests or unread responses",
 		each: eachSide(func(s *status.SideNumbers, out emit) { out(float64(s.Evicted), s.Side) })},
+	{Name: "tidemark_memory_limit_bytes", Kind: Gauge, Help: "the node's total memory limit, for the sum of tidemark_memory_used_bytes",
+		each: func(n *status.Numbers, out emit) { out(float64(n.TotalMemory.Limit)) }},
+	{Name: "tidemark_memory_used_bytes", Kind: Gauge, Labels: []string{"use"},
+		Help: "memory counted against the total memory limit",
+		each: eachMemoryUse(func(s budget.AccountStats) int64 { return s.Used })},
+	{Name: "tidemark_memory_allowed_bytes", Kind: Gauge, Labels: []string{"use"},
+		Help: "each memory limit, as currently lowered by the total memory limit",
+		each: eachMemoryUse(func(s budget.AccountStats) int64 { return s.Allowed })},
 	{Name: "tidemark_work_memory_bytes", Kind: Gauge, Labels: []string{"pool"},
 		Help: "memory reserved for the work that requests trigger",
 		each: eachPool(func(s budget.Stats) float64 { return float64(s.Held) })},
@@ -86,6 +94,14 @@ var connectionRows = []*Metric{
 	{Name: "tidemark_connections_delayed_total", Kind: Counter, Labels: []string{"side"},
 		Help: "connections delayed by max.connections or max.connection.creation.rate",
 		each: eachSide(func(s *status.SideNumbers, out emit) { out(float64(s.Delayed), s.Side) })},
+}
+
+func eachMemoryUse(value func(budget.AccountStats) int64) func(*status.Numbers, emit) {
+	return func(n *status.Numbers, out emit) {
+		for _, s := range n.TotalMemory.Accounts {
+			out(float64(value(s)), s.Name)
+		}
+	}
 }
 
 func eachPool(value func(budget.Stats) float64) func(*status.Numbers, emit) {

@@ -15,4 +15,6 @@ type StateLimit struct {
 	Limit    int64     `json:"limit"`
 	Rejected int64     `json:"rejected"` // since startup
 	Last     time.Time `json:"last"`
+	// Lowered means that Limit is below the setting, because other state uses the node's total memory limit.
+	Lowered bool `json:"lowered,omitempty"`
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/backoff"
+	"tidemark/internal/budget"
 	"tidemark/internal/corehost"
 	"tidemark/internal/coreio"
 	"tidemark/internal/group"
@@ -40,6 +41,8 @@ type Config struct {
 	Logger *slog.Logger
 	// TrustedNow is the time by which transactional IDs expire (package trustedtime); nil is the clock.
 	TrustedNow func() time.Time
+	// StateAccount counts the transactional IDs in the node's total memory limit; it may be nil.
+	StateAccount *budget.Account
 }
 
 // Coordinator implements broker.Coordinators. Safe for concurrent use.
@@ -52,6 +55,7 @@ type Coordinator struct {
 	adds    *batchedAPI[txn.Add]
 	queries *pool.Pool[Peer] // each survey and orphan search has one call per broker at a time
 	stats   counters
+	memory  stateMemory
 	origins origins
 	surveys surveys
 	partial partialCommits
@@ -74,8 +78,11 @@ func New(cfg Config) *Coordinator {
 	c.markers = newBatchedAPI(c, Peer.WriteTxnMarkers, func(m txn.Markers) (any, int) { return m.ProducerID, len(m.Partitions) })
 	c.adds = newBatchedAPI(c, Peer.AddPartitionsToTxn, func(a txn.Add) (any, int) { return a.ID, len(a.Partitions) + len(a.ID) })
 	c.queries = pool.New(cfg.Dial, pool.Options{Timeout: requestTimeout})
+	c.memory.account = cfg.StateAccount
+	c.memory.account.Observe(c.memory.used.Load)
 	c.host = corehost.New(corehost.Options[*txn.Core]{
 		Topic: metadata.TransactionStateTopic, Name: "transactions", New: c.newCore, Send: c.perform, Logger: cfg.Logger,
+		Unloaded: (*txn.Core).Unload,
 		Contents: func(core *txn.Core) (int, []any) {
 			var n txn.Counts
 			core.AddTo(&n)
@@ -92,6 +99,7 @@ func (c *Coordinator) newCore(_ int32, epoch model.LeaderEpoch) *txn.Core {
 	}
 	core := txn.New(cfg, c.cluster, epoch)
 	core.ExpireBy(c.cfg.TrustedNow)
+	core.LimitBy(&c.memory)
 	return core
 }
 

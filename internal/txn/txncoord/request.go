@@ -35,7 +35,7 @@ func (c *Coordinator) reportOverBudget(r txn.Init) {
 	c.stats.rejected.Add(1)
 	if c.rejectedLog.allow() {
 		c.cfg.Logger.Warn("rejecting new transactional ids of an application that has too many; reuse ids, "+
-			"or raise tidemark.transaction.state.max.bytes",
+			"or raise tidemark.transaction.state.max.bytes"+c.cfg.StateAccount.Note(),
 			"transactional.id", abbreviate(r.ID), "principal", abbreviate(r.Client.Principal), "host", r.Client.Host)
 	}
 }

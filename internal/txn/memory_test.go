@@ -1,0 +1,34 @@
+package txn
+
+import (
+	"fmt"
+	"testing"
+)
+
+type brokerMemory struct{ used, limit int64 }
+
+func (m *brokerMemory) Charge(bytes int64)       { m.used += bytes }
+func (m *brokerMemory) Fits(factor float64) bool { return int64(factor*float64(m.used)) <= m.limit }
+
+func TestBrokerMemoryRejectsTheHeaviestApplication(t *testing.T) {
+	h, m := newHost(t, 2), &brokerMemory{limit: 64 << 10}
+	known := h.initAs(shared, "payments", NoProducer).Producer
+	h.LimitBy(m)
+	h.beginCounting()
+	n := 0
+	rejected := h.flood(400, 0, func() (Client, string) {
+		n++
+		return shared, fmt.Sprint("job-", n)
+	})
+	if rejected == 0 || m.used != h.bytes || m.used > m.limit/5*4 {
+		t.Errorf("%d were rejected, and %d of %d bytes are charged", rejected, m.used, h.bytes)
+	}
+	h.want(h.initAs(Client{"User:other", "10.0.0.2"}, "orders", NoProducer), nil)
+
+	m.limit = 0
+	h.commitOnce("payments", known)
+	h.Unload()
+	if m.used != 0 {
+		t.Errorf("%d bytes remain charged", m.used)
+	}
+}
