@@ -1983,8 +1983,6 @@ components:
           type:
             - array
             - "null"
-        notReadyCause:
-          $ref: '#/components/schemas/explain.Cause'
         openTransactions:
           items:
             $ref: '#/components/schemas/explain.OpenTxn'
@@ -3051,6 +3049,8 @@ components:
           type: string
         dir:
           type: string
+        errno:
+          type: string
         health:
           type: string
         highWatermark:
@@ -3093,6 +3093,8 @@ components:
           type:
             - array
             - "null"
+        operation:
+          type: string
         partition:
           type: integer
         partitionEpoch:
@@ -3109,6 +3111,10 @@ components:
           type: integer
         setting:
           type: string
+        timestampMs:
+          anyOf:
+            - type: integer
+            - type: "null"
         topic:
           type: string
       type: object

@@ -59,8 +59,8 @@ func (s WithoutConfigValues) Evidence() *explain.Evidence {
 	return &e
 }
 
-// hideMessage drops a response's error message, which may quote a limit.
-func hideMessage(e *report.Errors) { e.Message = "" }
+// hideMessage drops a response's error message, which may quote a limit, and the values taken from it.
+func hideMessage(e *report.Errors) { e.Message, e.Cause = "", report.Cause{} }
 
 // Node implements Source.
 func (s WithoutConfigValues) Node() *report.Node {

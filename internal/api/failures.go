@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"strings"
 
-	"tidemark/internal/model"
-	"tidemark/internal/wire"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/group"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/wire"
 )
 
 // recordFailures records the errors in a response for diagnosis. Many APIs have no top-level error
@@ -16,7 +19,7 @@ import (
 func (c *Call) recordFailures(resp kmsg.Response, top int16) { // flat switch
 	fail := func(code int16, resource string, message *string) {
 		if code != 0 {
-			c.Req.Failed(code, resource, textOf(message))
+			c.Req.FailedWith(code, resource, textOf(message), causeOf(c.Msg, code))
 		}
 	}
 	if top != 0 {
@@ -27,7 +30,7 @@ func (c *Call) recordFailures(resp kmsg.Response, top int16) { // flat switch
 		if r, ok := resp.(*kmsg.BrokerRegistrationResponse); ok && top != kerr.DuplicateBrokerRegistration.Code {
 			message = wire.Rejection(r)
 		}
-		c.Req.Failed(top, resource, message)
+		c.Req.FailedWith(top, resource, message, causeOf(c.Msg, top))
 		return
 	}
 	switch r := resp.(type) {
@@ -81,6 +84,17 @@ func (c *Call) recordFailures(resp kmsg.Response, top int16) { // flat switch
 			}
 		}
 	}
+}
+
+// coordinatorTopics has the topic for each key type of FindCoordinator.
+var coordinatorTopics = map[int8]string{0: group.OffsetsTopic, 1: metadata.TransactionStateTopic, 2: metadata.ShareStateTopic}
+
+// causeOf classifies an error in the response to a request.
+func causeOf(msg kmsg.Request, code int16) report.Cause {
+	if r, ok := msg.(*kmsg.FindCoordinatorRequest); ok && code == kerr.CoordinatorNotAvailable.Code {
+		return report.Cause{Kind: report.NoCoordinator, Topic: coordinatorTopics[r.CoordinatorType]}
+	}
+	return report.Cause{Kind: report.OtherCause}
 }
 
 // TopicLabel names a topic in a recorded failure. Newer requests have only its ID.

@@ -17,6 +17,9 @@ import (
 // This file is the adapter for 0.4 and earlier, which report errors only as text. Each function returns the typed value if
 // the node sent one, and otherwise recovers it from the text. The phrases are those of released binaries: do not update them
 // when a message is reworded, and add none. Give a new error a report.Cause where it occurs.
+//
+// Current nodes also send only text for readiness checks, and for the error that a follower passes to its leader in a Fetch
+// request. Those are searched for errnoPhrases, which are the operating system's words.
 
 // connectionPhrases are tried in order.
 var connectionPhrases = []struct {
@@ -89,7 +92,8 @@ func isOfUser(e *report.Errors, user string) bool {
 // hasRejectionReason reports whether the message of a failed registration is its reason. An older controller reports the
 // broker's listeners instead.
 func hasRejectionReason(e *report.Errors) bool {
-	return e.Message != "" && !strings.Contains(e.Message, "://")
+	listsListeners := e.Cause.Kind == "" && strings.Contains(e.Message, "://")
+	return e.Message != "" && !listsListeners
 }
 
 // handshakeCause returns why a TLS or SASL handshake between nodes failed.
@@ -136,8 +140,9 @@ func fileCause(reported report.Cause, text string) report.Cause {
 	return report.Cause{}
 }
 
+// notReadyCause returns a system error that a readiness check quotes.
 func notReadyCause(n *report.Node) report.Cause {
-	return fileCause(n.NotReadyCause, strings.Join(n.NotReady, "; "))
+	return fileCause(report.Cause{}, strings.Join(n.NotReady, "; "))
 }
 
 // followerCause returns what a follower's Causes do not say: whose quota throttles it, or why its appends fail.

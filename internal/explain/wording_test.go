@@ -159,7 +159,6 @@ func reword(text *string, field *report.Cause, cause report.Cause) {
 
 func reworded(n report.Node, changes []Change) *report.Node {
 	reword(&n.Short, &n.ShortCause, fileCause(n.ShortCause, n.Short))
-	n.NotReady = edited(n.NotReady, func(text *string) { reword(text, &n.NotReadyCause, notReadyCause(&n)) })
 	n.Dirs = edited(n.Dirs, func(d *report.Dir) { reword(&d.Reason, &d.Cause, fileCause(d.Cause, d.Reason)) })
 	n.Exits = edited(n.Exits, func(x *report.Exit) { reword(&x.Reason, &x.Cause, fileCause(x.Cause, x.Reason)) })
 	n.FailedReplicas = edited(n.FailedReplicas, func(r *report.FailedReplica) {

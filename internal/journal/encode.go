@@ -42,6 +42,11 @@ func appendLine(b []byte, e *Event) []byte {
 	b = appendCauses(b, e.Causes)
 	b = appendOptional(b, `,"reason":`, e.Reason)
 	b = appendOptional(b, `,"detail":`, e.Detail)
+	b = appendOptional(b, `,"errno":`, e.Errno)
+	b = appendOptional(b, `,"operation":`, e.Operation)
+	if e.TimestampMs != nil {
+		b = appendInt(b, `,"timestampMs":`, *e.TimestampMs)
+	}
 	return append(b, '}', '\n')
 }
 

@@ -127,6 +127,11 @@ type Event struct {
 	Causes         []string             `json:"causes,omitempty"` // of Health or of a departure, the likeliest first
 	Reason         string               `json:"reason,omitempty"` // a short code, stable over releases
 	Detail         string               `json:"detail,omitempty"` // a sentence for people, or an error text
+
+	// These repeat the parts of Detail that a diagnosis depends on.
+	Errno       string `json:"errno,omitempty"`       // of DirOffline, such as EIO
+	Operation   string `json:"operation,omitempty"`   // that failed with Errno
+	TimestampMs *int64 `json:"timestampMs,omitempty"` // of the newest record that SuddenRetention deleted as overdue
 }
 
 // New returns an event of the whole broker with every optional number unset.

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/diagnosis/patience"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/journal"
 	"tidemark/internal/model"
 	"tidemark/internal/vfs"
@@ -154,6 +155,8 @@ func (d *Dir) fail(err error) {
 func (d *Dir) tellOffline(err error) {
 	e := journal.New(journal.DirOffline)
 	e.Dir, e.Detail = d.Path, err.Error()
+	cause := report.FileCause(err)
+	e.Errno, e.Operation = cause.Errno, cause.Operation
 	d.ds.cfg.Events.Emit(e)
 }
 

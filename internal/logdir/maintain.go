@@ -213,6 +213,9 @@ func (ds *Dirs) reportSuddenRetention(tp model.TopicPartition, s commitlog.Sudde
 	}
 	e := eventOf(journal.Note, tp, journal.SuddenRetention, fmt.Sprintf("retention deleted offsets %d to %d: %s", s.From, s.To-1, why))
 	e.Offset, e.LogEnd = s.From, s.To
+	if !s.Tightened {
+		e.TimestampMs = new(s.Newest.UnixMilli())
+	}
 	ds.cfg.Events.Emit(e)
 }
 

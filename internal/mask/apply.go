@@ -105,6 +105,10 @@ func (m *Mask) text(s, field string, owner reflect.Value) string { // flat switc
 		if m.HidesClient(s) || m.Hides(acl.Group, stringField(owner, "Group")) || m.hidesResource(owner) {
 			return m.placeholder(s)
 		}
+	case "Host", "User": // next to Client, they repeat a part of it
+		if client := stringField(owner, "Client"); m.text(client, "Client", owner) != client {
+			return m.placeholder(s)
+		}
 	case "Message", "Text":
 		if m.HidesClient(s) || m.hidesResource(owner) {
 			return ""

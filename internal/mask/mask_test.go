@@ -56,3 +56,14 @@ func TestADeletedTopicOfAShareFetchIsMasked(t *testing.T) {
 		t.Error("the name is shown")
 	}
 }
+
+func TestHostOfAHiddenMemberIsMasked(t *testing.T) {
+	m := New(acl.Caller{Allows: func(_ acl.Operation, r acl.Resource, _ bool) bool { return r.Name == "mine" }},
+		metadata.Empty(), maphash.MakeSeed())
+	for group, shown := range map[string]bool{"mine": true, "theirs": false} {
+		got, _ := Apply(m, report.StalledGroup{Group: group, Client: "app at 10.0.0.9", Host: "10.0.0.9"})
+		if (got.Host == "10.0.0.9") != shown {
+			t.Errorf("%+v", got)
+		}
+	}
+}

@@ -59,7 +59,7 @@ func (c *certificates) reloadLocked(startup bool) {
 		}
 		if err == nil {
 			c.rejected.Delete(name)
-		} else if last, _ := c.rejected.Swap(name, err.Error()); last != err.Error() {
+		} else if last, _ := c.rejected.Swap(name, err); fmt.Sprint(last) != err.Error() {
 			c.log.Error("failed to reload certificates; keeping the previous certificates", "listener", name, "err", err)
 		}
 		if changed && !startup {
@@ -72,10 +72,10 @@ func (c *certificates) reloadLocked(startup bool) {
 }
 
 // reloadErrors returns, by listener, why changed stores are not in use.
-func (c *certificates) reloadErrors() map[string]string {
-	out := map[string]string{}
+func (c *certificates) reloadErrors() map[string]error {
+	out := map[string]error{}
 	for name, reason := range c.rejected.Range {
-		out[name.(string)] = reason.(string)
+		out[name.(string)] = reason.(error)
 	}
 	return out
 }

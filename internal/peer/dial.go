@@ -72,6 +72,11 @@ func Refusal(err error) string {
 	return ""
 }
 
+// CertificateRejected reports whether the Refusal is that the peer rejected this node's certificate.
+func CertificateRejected(err error) bool {
+	return Refusal(err) != "" && !errors.As(err, new(*openingError))
+}
+
 // Dial connects to addr and exchanges ApiVersions, both within ctx and
 // Options.RequestTimeout.
 func Dial(ctx context.Context, addr string, o Options) (*Conn, error) {

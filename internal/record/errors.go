@@ -26,8 +26,9 @@ var (
 
 // RecordError says what is wrong with one record of a batch.
 type RecordError struct {
-	Index   int32 // position in the batch, from 0
-	Message string
+	Index     int32 // position in the batch, from 0
+	Message   string
+	Timestamp *int64 // that is out of range; nil for other errors
 }
 
 // InvalidError is a batch that breaks a rule, as

@@ -294,6 +294,9 @@ func (j *rejects) timestamp(i int, ts int64, r *Rules) {
 	j.time = true
 	oldest, newest := timestampRange(r)
 	j.add(i, "timestamp %d is outside [%d, %d]", ts, oldest, newest)
+	if j.total == len(j.list) { // it was listed
+		j.list[j.total-1].Timestamp = new(ts)
+	}
 }
 
 func (j *rejects) appendTime(i int) {

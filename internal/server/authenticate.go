@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/wire"
 )
 
@@ -20,7 +21,8 @@ const (
 )
 
 // ErrAuthTimeout means that a client did not authenticate in time.
-var ErrAuthTimeout = fmt.Errorf("SASL authentication did not complete within %v", authTimeout)
+var ErrAuthTimeout = report.Cause{Kind: report.SASLFailed, Errno: "ETIMEDOUT"}.Wrap(
+	fmt.Errorf("SASL authentication did not complete within %v", authTimeout))
 
 // Authenticator authenticates and re-authenticates one connection. The reader goroutine calls its methods.
 type Authenticator interface {

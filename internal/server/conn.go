@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/diagnosis/clientrates"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/wire"
 )
 
@@ -28,7 +29,8 @@ var (
 	ErrMemory = errors.New("closed a stalled request to free memory for other connections (queued.max.request.bytes)")
 	// ErrUnread means that the client didn't read its answers, of which there were too
 	// many for all connections together.
-	ErrUnread = errors.New("the client is not reading its responses, and other connections need the memory (queued.max.request.bytes)")
+	ErrUnread = report.ResponsesUnread.Wrap(
+		errors.New("the client is not reading its responses, and other connections need the memory (queued.max.request.bytes)"))
 	// ErrShutdown means that the server stops.
 	ErrShutdown = errors.New("server is shutting down")
 )
@@ -265,14 +267,16 @@ func (c *Conn) misread(size int) error {
 	begins := binary.BigEndian.AppendUint32(nil, uint32(size))
 	switch odd := func(b byte) bool { return b < ' ' || b > '~' }; {
 	case size>>16 == hello:
-		return fmt.Errorf("the client started a TLS handshake on a listener without TLS; it needs security.protocol=%s: %w",
-			c.srv.cfg.protocol(), ErrFrameSize)
+		return report.WrongSecurityProtocol.Wrap(
+			fmt.Errorf("the client started a TLS handshake on a listener without TLS; it needs security.protocol=%s: %w",
+				c.srv.cfg.protocol(), ErrFrameSize))
 	case !slices.ContainsFunc(begins, odd):
-		return fmt.Errorf("the client is not using the Kafka protocol: it sent %q, which looks like HTTP or another text "+
-			"protocol: %w", begins, ErrFrameSize)
+		return report.NotKafka.Wrap(
+			fmt.Errorf("the client is not using the Kafka protocol: it sent %q, which looks like HTTP or another text "+
+				"protocol: %w", begins, ErrFrameSize))
 	}
-	return fmt.Errorf("request of %d bytes is outside the allowed range of "+
-		"%d to %d: %w", size, c.frameMin(), c.frameMax(), ErrFrameSize)
+	return report.RequestSize.Wrap(fmt.Errorf("request of %d bytes is outside the allowed range of "+
+		"%d to %d: %w", size, c.frameMin(), c.frameMax(), ErrFrameSize))
 }
 
 // handleFrames handles every whole frame of the buffer.

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"time"
 
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/quota"
 )
 
@@ -40,9 +42,10 @@ const ipsMax = 20_000
 // ipRateError rejects a connection whose address has exceeded its connection rate quota.
 type ipRateError struct{ delay time.Duration }
 
-func (e *ipRateError) Error() string {
-	return "this address has exceeded its connection_creation_rate quota"
-}
+var errIPRate = report.ConnectionRate.Wrap(errors.New("this address has exceeded its connection_creation_rate quota"))
+
+func (e *ipRateError) Error() string { return errIPRate.Error() }
+func (e *ipRateError) Unwrap() error { return errIPRate }
 
 // SetIPRates sets the per-IP quotas for new connections.
 func (g *Gate) SetIPRates(r IPRates) {

@@ -9,12 +9,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
-	"unicode"
-
 	"tidemark/internal/diagnosis/clientrates"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/wire"
+	"time"
 )
 
 // Failure is a series of equal errors that one client received.
@@ -23,9 +21,10 @@ type Failure struct {
 	Code      int16  // Kafka's error code; 0 without a Request
 	Resource  string // the topic, group or transactional ID; the listener without a Request
 	ClientID  string
-	Host      netip.Addr // of the latest error
-	OtherHost netip.Addr // of an earlier error of the series, if that differs
-	Message   string     // of the latest error
+	Host      netip.Addr   // of the latest error
+	OtherHost netip.Addr   // of an earlier error of the series, if that differs
+	Message   string       // of the latest error
+	Cause     report.Cause // classifies Message
 	Count     uint64
 	// First is the start of the series, which ends after seriesGap without an error.
 	First, Last time.Time
@@ -54,8 +53,9 @@ type seriesKey struct {
 	kind             uint8
 	code             int16
 	resource, client string
-	host             netip.Addr // only for connections, which have no client ID
-	reason           string     // only for connections; see reasonKey
+	host             netip.Addr       // only for connections, which have no client ID
+	reason           report.CauseKind // only for connections, so that each way in which a host fails has its own series
+	errno            string           // likewise
 }
 
 type series struct {
@@ -65,7 +65,7 @@ type series struct {
 
 func clip(s string, most int) string { return s[:min(len(s), most)] }
 
-func (l *failureLog) add(k seriesKey, host netip.Addr, message string, now time.Time) {
+func (l *failureLog) add(k seriesKey, host netip.Addr, message string, cause report.Cause, now time.Time) {
 	k.resource, k.client, message = clip(k.resource, nameMax), clip(k.client, nameMax), clip(message, messageMax)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +82,7 @@ func (l *failureLog) add(k seriesKey, host netip.Addr, message string, now time.
 		s.Message = strings.Clone(message)
 	}
 	s.seconds = s.seconds<<min(max(now.Unix()-s.Last.Unix(), 0), 16) | 1
-	s.Host, s.Last = host, now
+	s.Host, s.Cause, s.Last = host, cause, now
 	s.Count++
 }
 
@@ -112,6 +112,11 @@ func (l *failureLog) openLocked(k seriesKey, now time.Time) *series {
 
 // Failed records an error response for diagnosis. Unlike Error, it does not affect the metrics.
 func (r *Request) Failed(code int16, resource, message string) {
+	r.FailedWith(code, resource, message, report.Cause{Kind: report.OtherCause})
+}
+
+// FailedWith is Failed for an error whose diagnosis needs more than its code.
+func (r *Request) FailedWith(code int16, resource, message string, cause report.Cause) {
 	if code != 0 && r.trace != nil {
 		r.trace.Failed(code)
 	}
@@ -129,21 +134,16 @@ func (r *Request) Failed(code int16, resource, message string) {
 	if r.Header.ClientID != nil {
 		k.client = *r.Header.ClientID
 	}
-	r.Conn.srv.cfg.Stats.failures.add(k, ipOf(r.Conn.RemoteAddr()), message, time.Now())
+	r.Conn.srv.cfg.Stats.failures.add(k, ipOf(r.Conn.RemoteAddr()), message, cause, time.Now())
 }
 
 // connectionFailed records a connection that this node closed or rejected for cause.
 func (s *Server) connectionFailed(host netip.Addr, reason error) {
 	if s.cfg.Stats != nil && !errors.Is(reason, ErrIdle) && !errors.Is(reason, ErrOutdated) && !s.stopping() {
-		k := seriesKey{kind: kindConnection, resource: s.cfg.Listener, host: host, reason: reasonKey(reason.Error())}
-		s.cfg.Stats.failures.add(k, host, reason.Error(), time.Now())
+		cause := report.ConnectionCause(reason)
+		k := seriesKey{kind: kindConnection, resource: s.cfg.Listener, host: host, reason: cause.Kind, errno: cause.Errno}
+		s.cfg.Stats.failures.add(k, host, reason.Error(), cause, time.Now())
 	}
-}
-
-// reasonKey separates the series of one host by the step that failed, which the first two words of an error name.
-func reasonKey(text string) string {
-	words := strings.FieldsFunc(clip(text, nameMax), func(r rune) bool { return !unicode.IsLetter(r) })
-	return strings.Join(words[:min(len(words), 2)], " ")
 }
 
 // Failures returns the series of the last two minutes, the latest first.

@@ -6,12 +6,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tidemark/internal/diagnosis/report"
 )
 
 func TestFailureSeries(t *testing.T) {
 	s, start := NewStats(), time.Unix(1000, 0)
 	fail := func(second int) {
-		s.failures.add(seriesKey{code: 7, resource: "t"}, netip.Addr{}, "", start.Add(time.Duration(second)*time.Second))
+		s.failures.add(seriesKey{code: 7, resource: "t"}, netip.Addr{}, "",
+			report.Cause{}, start.Add(time.Duration(second)*time.Second))
 	}
 	for _, second := range []int{0, 0, 1, 20, 22} {
 		fail(second)
@@ -32,7 +35,8 @@ func TestFailuresAreBounded(t *testing.T) {
 	s, now := NewStats(), time.Unix(1000, 0)
 	const errors = 10 * seriesMax
 	for i := range errors {
-		s.failures.add(seriesKey{code: 3, resource: fmt.Sprint(i, strings.Repeat("x", 30_000))}, netip.Addr{}, "", now)
+		s.failures.add(seriesKey{code: 3, resource: fmt.Sprint(i, strings.Repeat("x", 30_000))}, netip.Addr{}, "",
+			report.Cause{}, now)
 	}
 	got, total := s.Failures(now), uint64(0)
 	for _, f := range got {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/quota"
 )
 
@@ -17,7 +18,7 @@ var errDescriptors = errors.New("reached the connection limit derived from the o
 	"the remaining descriptors are reserved for logs and other nodes")
 
 // errPerIP means that the address has as many connections as it may have.
-var errPerIP = errors.New("too many connections from this address (max.connections.per.ip)")
+var errPerIP = report.ConnectionsPerIP.Wrap(errors.New("too many connections from this address (max.connections.per.ip)"))
 
 // GateLimits bound connections; 0 is no bound.
 type GateLimits struct {

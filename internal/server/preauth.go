@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // ErrTooManyHandshakes closes the oldest unauthenticated connection of the address that has the most, once
 // the listener's limit is reached.
-var ErrTooManyHandshakes = errors.New("too many connections are waiting to complete a TLS or SASL handshake")
+var ErrTooManyHandshakes = report.SASLFailed.Wrap(errors.New("too many connections are waiting to complete a TLS or SASL handshake"))
 
 // Security is a listener's TLS configuration.
 type Security struct {
@@ -115,7 +116,8 @@ func (c Config) protocol() string {
 func (c Config) describeHandshakeError(err error) error {
 	var header tls.RecordHeaderError
 	if errors.As(err, &header) {
-		return fmt.Errorf("the client connected without TLS; it needs security.protocol=%s: %w", c.protocol(), err)
+		return report.WrongSecurityProtocol.Wrap(
+			fmt.Errorf("the client connected without TLS; it needs security.protocol=%s: %w", c.protocol(), err))
 	}
 	var unfit *tls.CertificateVerificationError
 	if errors.As(err, &unfit) && len(unfit.UnverifiedCertificates) > 0 {
@@ -123,17 +125,29 @@ func (c Config) describeHandshakeError(err error) error {
 		if explain := c.Security.ExplainRejection; explain != nil {
 			cause = explain(unfit.UnverifiedCertificates, cause)
 		}
-		return fmt.Errorf("the client's certificate (%.200s) was rejected: %w",
-			legible.Line(unfit.UnverifiedCertificates[0].Subject.String()), cause)
+		kind := report.ClientCertificateRejected
+		var invalid x509.CertificateInvalidError
+		if errors.As(unfit.Err, &invalid) && invalid.Reason == x509.Expired && time.Now().Before(invalid.Cert.NotBefore) {
+			kind = report.CertificateNotYetValid
+		}
+		return kind.Wrap(fmt.Errorf("the client's certificate (%.200s) was rejected: %w",
+			legible.Line(unfit.UnverifiedCertificates[0].Subject.String()), cause))
 	}
 	var remote *net.OpError
 	if errors.As(err, &remote) && remote.Op == "remote error" {
 		if strings.Contains(remote.Err.Error(), "certificate") { // crypto/tls does not export the alert type
-			return fmt.Errorf("the client rejected this node's certificate, which is %.300s: %w", c.Security.DescribeCertificate(), err)
+			return report.NodeCertificateRejected.Wrap(
+				fmt.Errorf("the client rejected this node's certificate, which is %.300s: %w", c.Security.DescribeCertificate(), err))
 		}
-		return fmt.Errorf("the client rejected this node's TLS parameters, such as protocol versions or cipher suites: %w", err)
+		return report.TLSFailed.Wrap(
+			fmt.Errorf("the client rejected this node's TLS parameters, such as protocol versions or cipher suites: %w", err))
 	}
-	return err
+	const badRecordMAC = tls.AlertError(20)
+	var local *net.OpError
+	if errors.As(err, &local) && local.Op == "local error" && local.Err.Error() == badRecordMAC.Error() {
+		return report.UnencryptedAlert.Wrap(err)
+	}
+	return report.TLSFailed.Wrap(err)
 }
 
 func (e *authTracker) begin(c *Conn) {

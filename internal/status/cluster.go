@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/broker"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -115,7 +116,7 @@ func dirsOf(dirs []broker.LogDir) (out []Dir) {
 			Strays: d.Strays.Count, StrayBytes: d.Strays.Bytes, StraysDisplaced: d.Strays.Displaced}
 		switch {
 		case d.Err != nil:
-			dir.Reason = d.Err.Error()
+			dir.Reason, dir.cause = d.Err.Error(), report.FileCause(d.Err)
 		case d.Full:
 			dir.Reason = fullDir(d.Shortage)
 		}

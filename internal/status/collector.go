@@ -52,7 +52,7 @@ type Options struct {
 	// Certificates are those that the node uses; nil has none.
 	Certificates func() []report.Certificate
 	// TLSReloadErrors and ScramUsers fill the report.Node fields of the same names; both may be nil.
-	TLSReloadErrors func() map[string]string
+	TLSReloadErrors func() map[string]error
 	ScramUsers      []report.ScramUser
 	ExposedHTTP     string    // fills the report.Node field
 	Settings        []Setting // that the node was started with

@@ -36,17 +36,19 @@ func (c *Collector) AnnounceExit(reason error) {
 		return
 	}
 	text, epoch := reason.Error(), model.NoBrokerEpoch
+	cause := report.FileCause(reason)
 	if parts.Broker != nil {
 		epoch = parts.Broker.Lifecycle.Epoch()
 	}
 	for _, e := range c.o.Events.journal.Events(journal.Filter{Kinds: []journal.Kind{journal.DirOffline}, Newest: 1}) {
 		if errors.Is(reason, observer.ErrNoDirectoryLeft) && e.At.After(c.o.Started) {
 			text += "; " + e.Dir + ": " + e.Detail // the I/O error
+			cause = fileError(e.Errno, e.Operation)
 		}
 	}
-	c.recordExit(report.Exit{Node: c.o.Node, Epoch: epoch, Reason: text})
+	c.recordExit(report.Exit{Node: c.o.Node, Epoch: epoch, Reason: text, Cause: cause})
 	query := url.Values{"node": {strconv.Itoa(int(c.o.Node))}, "epoch": {strconv.FormatInt(int64(epoch), 10)},
-		"reason": {text[:min(len(text), exitReasonMax)]}}
+		"reason": {text[:min(len(text), exitReasonMax)]}, "errno": {cause.Errno}, "operation": {cause.Operation}}
 	ctx, cancel := context.WithTimeout(context.Background(), exitTimeoutUntold)
 	soon := time.Now().Add(exitTimeout)
 	defer cancel()
@@ -78,9 +80,19 @@ func (c *Collector) WithNodePages(pages api.StatusPages) api.StatusPages {
 		if badNode != nil || badEpoch != nil || node < 0 {
 			return http.StatusBadRequest, []byte("node and epoch must be integers\n")
 		}
-		c.recordExit(report.Exit{Node: model.BrokerID(node), Epoch: model.BrokerEpoch(epoch), Reason: q.Get("reason")})
+		c.recordExit(report.Exit{Node: model.BrokerID(node), Epoch: model.BrokerEpoch(epoch), Reason: q.Get("reason"),
+			Cause: fileError(q.Get("errno"), q.Get("operation"))})
 		return http.StatusOK, nil
 	}
+}
+
+// fileError is zero without a system error, as in the announcements of 0.4 and earlier.
+func fileError(errno, operation string) report.Cause {
+	const lengthMax = 64
+	if errno == "" || len(errno)+len(operation) > lengthMax {
+		return report.Cause{}
+	}
+	return report.Cause{Kind: report.FileError, Errno: errno, Operation: operation}
 }
 
 func (c *Collector) recordExit(x report.Exit) {

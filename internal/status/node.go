@@ -45,12 +45,16 @@ func (c *Collector) Node() *report.Node {
 	}
 	out.ID, out.At, out.Certificates, out.ScramUsers = c.o.Node, time.Now(), c.certificates(), c.o.ScramUsers
 	if c.o.TLSReloadErrors != nil {
-		out.TLSReloadErrors = c.o.TLSReloadErrors()
+		out.TLSReloadErrors, out.TLSReloadCauses = map[string]string{}, map[string]report.Cause{}
+		for listener, err := range c.o.TLSReloadErrors() {
+			out.TLSReloadErrors[listener], out.TLSReloadCauses[listener] = err.Error(), report.FileCause(err)
+		}
 	}
 	out.CPUWait, out.ExposedHTTP = c.cpuWait.Waited(out.At), c.o.ExposedHTTP
 	if c.o.Disk != nil {
 		if since, err := c.o.Disk.Short(); err != nil {
 			out.Short, out.ShortSince, out.Shortage = err.Error(), since, c.o.Disk.Lacks()
+			out.ShortCause = report.FileCause(err)
 		}
 	}
 	if c.o.FullMetadataDir != nil {
@@ -64,7 +68,8 @@ func (c *Collector) addCounters(parts *Parts, out *report.Node) {
 	out.StateLimits = parts.stateLimits(time.Now())
 	out.Events = c.nodeEvents(parts.image(), time.Now())
 	for _, t := range parts.throttled() {
-		h := report.ThrottledClient{Client: t.User, Quota: t.Quota, DelayMs: t.DelayMs, Share: t.Share, Text: t.Text}
+		h := report.ThrottledClient{Client: t.User, Quota: t.Quota, DelayMs: t.DelayMs, Share: t.Share, Text: t.Text,
+			User: t.User, ClientID: t.ClientID}
 		if t.ClientID != "" {
 			h.Client = strings.TrimSpace(h.Client + " " + t.ClientID)
 		}
@@ -91,12 +96,13 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 	out.Tier = tierReport(parts.Broker.remoteStatus())
 	now, full := time.Now(), c.fullSince()
 	for _, d := range c.nodeState(parts, parts.image()).Dirs {
-		out.Dirs = append(out.Dirs, report.Dir{Path: d.Path, ID: d.ID, Online: d.Online, Full: d.Full, Reason: d.Reason,
+		out.Dirs = append(out.Dirs, report.Dir{Path: d.Path, ID: d.ID, Online: d.Online, Full: d.Full, Reason: d.Reason, Cause: d.cause,
 			Free: d.Free, Total: d.Total, Disk: d.Disk, Shortage: d.shortage, LogBytes: new(d.logBytes()),
 			Strays: d.Strays, StrayBytes: d.StrayBytes, StraysDisplaced: d.StraysDisplaced})
 		for _, r := range d.failed[:min(len(d.failed), report.MaxBehind)] {
 			out.FailedReplicas = append(out.FailedReplicas,
-				report.FailedReplica{Topic: r.TP.Topic, Partition: r.TP.Partition, Reason: r.Err.Error(), Online: r.Online})
+				report.FailedReplica{Topic: r.TP.Topic, Partition: r.TP.Partition, Reason: r.Err.Error(), Online: r.Online,
+					Cause: report.FileCause(r.Err)})
 		}
 		if last := &out.Dirs[len(out.Dirs)-1]; last.Full {
 			last.FullSince = full[d.Path]
@@ -171,11 +177,15 @@ func (c *Collector) scanLeaders(b *BrokerParts, out *report.Node) map[string]top
 func behind(v partition.StateView, now time.Time) report.Behind {
 	b := report.Behind{Topic: v.TP.Topic, Partition: v.TP.Partition, LogStart: v.LogStart,
 		HighWatermark: v.HighWatermark, LogEnd: v.LogEnd}
-	for _, f := range api.FollowerConditions(v, now) {
+	for i, f := range api.FollowerConditions(v, now) { // in the order of v.Followers
 		if f.InSync && f.Health == string(replicastate.InSync) {
 			continue
 		}
-		b.Followers = append(b.Followers, followerOf(f))
+		follower := followerOf(f)
+		if v.Followers[i].Condition.HeldByLeaderQuota() {
+			follower.Cause.Kind = report.LeaderQuota
+		}
+		b.Followers = append(b.Followers, follower)
 	}
 	return b
 }
@@ -234,6 +244,9 @@ func (c *Collector) nodeEvents(img *metadata.Image, now time.Time) (out []report
 			reported.Kind, reported.Detail = report.BestLogElection, ""
 		case e.Reason == journal.SuddenRetention:
 			reported.Kind, reported.Offset, reported.Records = report.SuddenRetention, e.Offset, int64(e.LogEnd-e.Offset)
+			if e.TimestampMs != nil {
+				reported.Cause = report.Cause{Kind: report.BadTimestamp, TimestampMs: *e.TimestampMs}
+			}
 		case e.Kind == journal.TopicDeleted:
 			reported.Offset, reported.Records = e.Offset, int64(e.LogEnd-e.Offset)
 		case e.Kind == journal.Note:

@@ -102,6 +102,7 @@ func (c *Collector) recentErrors(img *metadata.Image, now time.Time) (out []repo
 	for _, f := range c.o.Requests.Failures(now) {
 		e := report.Errors{Node: c.o.Node, Request: f.Request, Resource: f.Resource, ClientID: f.ClientID, Host: f.Host.String(),
 			Message: f.Message, Count: f.Count, Seconds: f.Last.Sub(f.First).Seconds(), Ago: now.Sub(f.Last).Seconds(), Active: f.Seconds}
+		e.Cause = f.Cause
 		if f.OtherHost.IsValid() {
 			e.OtherHost = f.OtherHost.String()
 		}

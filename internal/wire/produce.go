@@ -171,8 +171,9 @@ type ProducePartitionResult struct {
 
 // RecordError blames one record of a refused batch; an empty Message is null.
 type RecordError struct {
-	Index   int32
-	Message string
+	Index     int32
+	Message   string
+	Timestamp *int64 // as in record.RecordError, for diagnosis; it is not sent
 }
 
 // AppendProduceResponse appends header and body of the response to h, without

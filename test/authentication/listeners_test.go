@@ -124,6 +124,12 @@ func TestTypicalSASLListeners(t *testing.T) {
 			return fmt.Errorf("the log doesn't say %q", reason)
 		})
 	}
+	_, reported, err := n.Get("/v1/node")
+	for _, cause := range []string{`"kind":"credentials","user":"`, `"kind":"token"`} {
+		if !strings.Contains(strings.Join(strings.Fields(reported), ""), cause) {
+			t.Errorf("the node's report lacks %s (%v): %s", cause, err, reported)
+		}
+	}
 }
 
 func ask(opts []kgo.Opt) error {

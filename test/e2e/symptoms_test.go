@@ -282,6 +282,7 @@ func TestExplainPassesOnFatalError(t *testing.T) {
 	three.Expect(cluster.DiskError)
 	d.disks[2].Set(faultsys.Rule{Ops: faultsys.Write, Path: filepath.Join(three.Dir, "led-by"), Errno: syscall.EIO})
 	awaitCause(t, d.c.Others(three), explain.CodeBrokerDown, "broker 3", "input/output error")
+	awaitReport(t, d.c.Node(1), func(n report.Node) bool { return len(n.Exits) == 1 && n.Exits[0].Cause.Errno == "EIO" })
 	if out := cluster.Run(t, "", "events", "--bootstrap-server", d.c.Node(1).Addr()); strings.Count(out, "Node 3 is exiting") != 1 {
 		t.Errorf("want the exit once in:\n%s", out)
 	}

@@ -7,15 +7,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
 	"tidemark/internal/auth/sasl"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 	"tidemark/internal/server"
 	"tidemark/internal/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // phase is the authentication state of a connection.
@@ -56,11 +57,13 @@ type Session struct {
 func New(r *Config) *Session { return &Session{config: r} }
 
 // ErrExpired means that a client sent a request after its session expired.
-var ErrExpired = errors.New("the SASL session expired and the client did not re-authenticate (connections.max.reauth.ms or " +
-	"token expiry)")
+var ErrExpired = report.SessionExpired.Wrap(
+	errors.New("the SASL session expired and the client did not re-authenticate (connections.max.reauth.ms or " +
+		"token expiry)"))
 
-var errNoHandshake = errors.New("the client did not start a SASL handshake: it is not a Kafka client, " +
-	"or needs security.protocol=SASL_SSL (SASL_PLAINTEXT without TLS)")
+var errNoHandshake = report.WrongSecurityProtocol.Wrap(
+	errors.New("the client did not start a SASL handshake: it is not a Kafka client, " +
+		"or needs security.protocol=SASL_SSL (SASL_PLAINTEXT without TLS)"))
 
 // Handles implements server.Authenticator.
 func (s *Session) Handles(frame []byte, now time.Time) (bool, error) {
@@ -93,7 +96,8 @@ func (s *Session) Handles(frame []byte, now time.Time) (bool, error) {
 // Respond implements server.Authenticator.
 func (s *Session) Respond(frame []byte, now time.Time) server.Step {
 	if s.mechanismChanged {
-		return server.Step{Err: errors.New("the client changed its SASL mechanism during re-authentication")}
+		return server.Step{Err: report.WrongMechanism.Wrap(
+			errors.New("the client changed its SASL mechanism during re-authentication"))}
 	}
 	if s.raw && s.phase == authenticating {
 		return s.token(frame, now)
@@ -129,7 +133,7 @@ func (s *Session) Respond(frame []byte, now time.Time) server.Step {
 // rejectUnexpected rejects any other request during the SASL exchange.
 func (s *Session) rejectUnexpected(h wire.Header) server.Step {
 	err := api.Errorf(kerr.IllegalSaslState, "unexpected %s request during SASL authentication", wire.APIName(h.Key))
-	out := server.Step{Err: err}
+	out := server.Step{Err: report.SASLFailed.Wrap(err)}
 	if resp := api.Failed(h, nil, err); resp != nil {
 		out.Response = wire.EncodeResponse(h, resp)
 	}
@@ -148,9 +152,10 @@ func (s *Session) handshake(h wire.Header, req *kmsg.SASLHandshakeRequest, now t
 	m := s.config.find(req.Mechanism)
 	if m == nil {
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
-		return server.Step{Response: encode(), Failed: true, Err: fmt.Errorf("the client requested SASL mechanism %s; "+
-			"enabled mechanisms: %s",
-			legible.Line(req.Mechanism[:min(len(req.Mechanism), nameMax)]), strings.Join(s.config.names(), ", "))}
+		return server.Step{Response: encode(), Failed: true, Err: report.WrongMechanism.Wrap(
+			fmt.Errorf("the client requested SASL mechanism %s; "+
+				"enabled mechanisms: %s",
+				legible.Line(req.Mechanism[:min(len(req.Mechanism), nameMax)]), strings.Join(s.config.names(), ", ")))}
 	}
 	s.mechanismChanged = s.mechanism != nil && s.mechanism != m // invariant 2
 	if s.phase == authenticated {
@@ -244,5 +249,13 @@ func (s *Session) text(err error) string {
 }
 
 func (s *Session) logged(err error) error {
-	return fmt.Errorf("%s authentication failed: %w", s.mechanism.Name, err)
+	cause := report.Cause{Kind: report.CredentialsRejected}
+	if s.mechanism.Name == "OAUTHBEARER" {
+		cause.Kind = report.TokenRejected
+	}
+	var failure *sasl.Failure
+	if errors.As(err, &failure) {
+		cause.User = failure.User
+	}
+	return cause.Wrap(fmt.Errorf("%s authentication failed: %w", s.mechanism.Name, err))
 }

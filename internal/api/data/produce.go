@@ -7,8 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/invariants"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -18,8 +21,6 @@ import (
 	"tidemark/internal/record"
 	"tidemark/internal/server"
 	"tidemark/internal/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // zstdVersion is the first version of Produce that may carry zstd (KIP-110).
@@ -326,7 +327,7 @@ func (op *produced) failed(out *wire.ProducePartitionResult, t *metadata.Topic, 
 			out.LogStart = model.NoOffset
 		}
 		for _, r := range invalid.Records {
-			out.RecordErrors = append(out.RecordErrors, wire.RecordError{Index: r.Index, Message: r.Message})
+			out.RecordErrors = append(out.RecordErrors, wire.RecordError(r))
 		}
 	case out.Error == kerr.InvalidRecord.Code || out.Error == kerr.InvalidTimestamp.Code || out.Error == kerr.NotEnoughReplicas.Code:
 		out.Message = err.Error()
@@ -407,11 +408,14 @@ func (op *produced) reply() {
 		for k := range op.resp.Topics[i].Partitions {
 			p := &op.resp.Topics[i].Partitions[k]
 			if op.req.Error(p.Error, 1); p.Error != 0 {
-				why := p.Message
+				why, cause := p.Message, report.Cause{Kind: report.OtherCause}
 				if len(p.RecordErrors) > 0 { // Message only counts them
 					why = p.RecordErrors[0].Message
+					if ms := p.RecordErrors[0].Timestamp; ms != nil {
+						cause = report.Cause{Kind: report.BadTimestamp, TimestampMs: *ms}
+					}
 				}
-				op.req.Failed(p.Error, api.TopicLabel(op.resp.Topics[i].Name, op.resp.Topics[i].ID), why)
+				op.req.FailedWith(p.Error, api.TopicLabel(op.resp.Topics[i].Name, op.resp.Topics[i].ID), why, cause)
 			}
 		}
 	}

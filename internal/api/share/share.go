@@ -54,7 +54,8 @@ func (a *handlers) request(c *api.Call, group, member *string, epoch int32) (r s
 	if member == nil || *member == "" || len(*member) > memberIDMax {
 		return r, api.Errorf(kerr.InvalidRequest, "the member ID must have 1 to %d characters", memberIDMax)
 	}
-	return sharefetch.Request{Group: *group, Member: *member, Epoch: epoch, Conn: c.Req.Conn, Client: clientOf(c, epoch),
+	client, host := clientOf(c, epoch)
+	return sharefetch.Request{Group: *group, Member: *member, Epoch: epoch, Conn: c.Req.Conn, Client: client, Host: host,
 		Authorize: func(topic string) error { return c.Authorize(acl.Topic, topic) }}, nil
 }
 
@@ -62,16 +63,16 @@ func (a *handlers) request(c *api.Call, group, member *string, epoch int32) (r s
 const clientIDMax = 150
 
 // clientOf names the client of a request that opens a session.
-func clientOf(c *api.Call, epoch int32) string {
+func clientOf(c *api.Call, epoch int32) (label, host string) {
 	if epoch != 0 {
-		return ""
+		return "", ""
 	}
 	id := ""
 	if c.Header.ClientID != nil {
 		id = *c.Header.ClientID
 	}
-	host, _, _ := net.SplitHostPort(c.Req.Conn.RemoteAddr().String())
-	return id[:min(len(id), clientIDMax)] + " at " + host
+	host, _, _ = net.SplitHostPort(c.Req.Conn.RemoteAddr().String())
+	return id[:min(len(id), clientIDMax)] + " at " + host, host
 }
 
 func ack(first, last int64, types []int8) share.Ack {

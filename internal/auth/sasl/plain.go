@@ -30,7 +30,7 @@ func (p plainServer) Next(response []byte) ([]byte, *Identity, error) {
 		if !known {
 			reason += " (define each user with a user_NAME option in the listener's JAAS configuration)"
 		}
-		return nil, nil, &Failure{Text: "Authentication failed: Invalid username or password", Reason: reason}
+		return nil, nil, &Failure{Text: "Authentication failed: Invalid username or password", Reason: reason, User: shown(user)}
 	}
 	if id != "" && id != user {
 		return nil, nil, rejectWithMessage("Authentication failed: " + otherID)

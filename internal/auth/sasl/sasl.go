@@ -2,6 +2,7 @@ package sasl
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"tidemark/internal/legible"
@@ -42,6 +43,7 @@ type Client interface {
 type Failure struct {
 	Text   string // for the client; if "", it only learns that its credentials are invalid
 	Reason string // for the log
+	User   string // whose credentials were rejected, for diagnosis; shortened as in Reason
 }
 
 func (r *Failure) Error() string {
@@ -66,7 +68,8 @@ func failureReason(user string, known bool) string {
 	return "no such user: " + shown(user)
 }
 
-func shown(user string) string { return legible.Line(user[:min(len(user), nameMax)]) }
+// shown returns a copy, so that a recorded failure does not keep the client's whole message in memory.
+func shown(user string) string { return strings.Clone(legible.Line(user[:min(len(user), nameMax)])) }
 
 const otherID = "Client requested an authorization id that is different from username"
 

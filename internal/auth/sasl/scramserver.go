@@ -122,7 +122,7 @@ func (s *scramServer) finish(msg string) ([]byte, *Identity, error) {
 	key := s.hash.mac(s.credential.StoredKey, text)
 	subtle.XORBytes(key, key, proof)
 	if right := hmac.Equal(s.hash.sum(key), s.credential.StoredKey); !right || !s.known {
-		return nil, nil, reject(s.failureReason())
+		return nil, nil, &Failure{Reason: s.failureReason(), User: shown(s.identity.Name)}
 	}
 	challenge := "v=" + base64.StdEncoding.EncodeToString(s.hash.mac(s.credential.ServerKey, text))
 	return []byte(challenge), &s.identity, nil

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"tidemark/internal/diagnosis/report"
 )
 
 // Expired means that a certificate has expired or is not yet valid.
@@ -90,7 +92,11 @@ func describeVerifyError(err error) error {
 	var invalid x509.CertificateInvalidError
 	if errors.As(err, &invalid) && invalid.Reason == x509.Expired {
 		c := invalid.Cert
-		return &Expired{Subject: c.Subject.String(), From: c.NotBefore, To: c.NotAfter, Early: time.Now().Before(c.NotBefore)}
+		expired := &Expired{Subject: c.Subject.String(), From: c.NotBefore, To: c.NotAfter, Early: time.Now().Before(c.NotBefore)}
+		if expired.Early {
+			return report.CertificateNotYetValid.Wrap(expired)
+		}
+		return expired
 	}
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {

@@ -159,7 +159,7 @@ func (h *GroupLag) Stalled(committed func(string, model.TopicPartition) model.Of
 				Partition: o.Partition.Partition, Offset: o.Offset, Seconds: now.Sub(o.waiting()).Seconds(),
 				CommitSeconds: o.CommitInterval.Seconds()})
 			if o.Owner != nil {
-				out[i].Client = clipName(clientLabel(*o.Owner))
+				out[i].Client, out[i].Host = clipName(clientLabel(*o.Owner)), clientHost(*o.Owner)
 			}
 		}
 		out[i].Partitions, out[i].Lag = out[i].Partitions+1, out[i].Lag+o.lag

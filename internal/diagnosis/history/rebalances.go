@@ -92,8 +92,10 @@ func clipName(s string) string {
 	return s
 }
 
+func clientHost(c group.Client) string { return strings.TrimPrefix(c.Host, "/") }
+
 func clientLabel(c group.Client) string {
-	label := c.ID + " at " + strings.TrimPrefix(c.Host, "/")
+	label := c.ID + " at " + clientHost(c)
 	if c.Instance != "" {
 		label += ", instance " + c.Instance
 	}
@@ -141,6 +143,7 @@ func summarizeRebalances(list []group.Rebalance, now time.Time) (worst report.Re
 			t = &tally{Rebalancing: report.Rebalancing{Alone: true}}
 		}
 		clients[e.Client] = t
+		t.Host = clientHost(e.Client)
 		t.Client, t.Member, t.Ago, t.Alone = clientLabel(e.Client), e.Member, now.Sub(e.At).Seconds(), t.Alone && e.Others == 0
 		switch e.Trigger {
 		case group.MemberJoined:
@@ -172,6 +175,7 @@ func summarizeRebalances(list []group.Rebalance, now time.Time) (worst report.Re
 func Blocked(all []group.BlockedRebalance, now time.Time) (out []report.BlockedRebalance) {
 	for _, r := range all {
 		out = append(out, report.BlockedRebalance{Group: clipName(r.Group), Client: clipName(clientLabel(r.Awaited)),
+			Host:    clientHost(r.Awaited),
 			Seconds: now.Sub(r.Since).Seconds(), SecondsLeft: max(0, r.Deadline.Sub(now).Seconds()),
 			SilentSeconds: max(0, now.Sub(cmp.Or(r.Heard, now)).Seconds()), SessionSeconds: r.Session.Seconds()})
 	}

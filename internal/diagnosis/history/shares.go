@@ -19,10 +19,10 @@ type ShareWindows struct {
 
 // shareHead is a record that was at the start offset in each survey since noticed.
 type shareHead struct {
-	offset             model.Offset
-	deliveries         int64 // of the window
-	noticed, delivered time.Time
-	client, member     string
+	offset               model.Offset
+	deliveries           int64 // of the window
+	noticed, delivered   time.Time
+	client, host, member string
 }
 
 // Add takes a survey of all windows, and returns the ones for report.Shares.
@@ -43,7 +43,7 @@ func (h *ShareWindows) Add(windows iter.Seq[report.ShareWindow], now time.Time) 
 		k := groupPartition{w.Group, model.TopicPartition{Topic: w.Topic, Partition: w.Partition}}
 		head := h.heads[k].next(&w, now)
 		heads[k] = head
-		w.Client, w.Member = head.client, head.member
+		w.Client, w.Host, w.Member = head.client, head.host, head.member
 		w.Seconds, w.IdleSeconds = now.Sub(head.noticed).Seconds(), now.Sub(head.delivered).Seconds()
 		// Without either, the record is only part of a long job or of a backlog.
 		if w.Seconds >= SurveyInterval.Seconds() && (w.Full() || w.Head == report.HeadAvailable && w.LockTimeouts > 0) {
@@ -62,7 +62,7 @@ func (h shareHead) next(w *report.ShareWindow, now time.Time) shareHead {
 		h.deliveries, h.delivered = w.Deliveries, now
 	}
 	if w.Member != "" {
-		h.client, h.member = clipName(w.Client), w.Member
+		h.client, h.host, h.member = clipName(w.Client), w.Host, w.Member
 	}
 	return h
 }

@@ -3,7 +3,6 @@ package probe
 import (
 	"errors"
 	"net"
-	"strings"
 	"syscall"
 
 	"tidemark/internal/diagnosis/report"
@@ -72,7 +71,8 @@ func (a attempt) classifyError() report.Link {
 	case errors.Is(a.err, peer.ErrAuthentication):
 		return report.Link{Contact: report.Refuses, Rejected: true, Error: a.err.Error()}
 	case refusal != "":
-		return report.Link{Contact: report.Refuses, Rejected: strings.Contains(refusal, "rejected this node's"), Error: refusal}
+		return report.Link{Contact: report.Refuses, Rejected: peer.CertificateRejected(a.err), Error: refusal,
+			Cause: report.ConnectionCause(a.err)}
 	case a.tcp != nil:
 		return report.Link{Contact: report.Closes}
 	case errors.Is(a.err, syscall.ECONNREFUSED):

@@ -72,7 +72,7 @@ func (p *linkProbe) noteResult(now time.Time) {
 	case r.Contact == report.Answers:
 		p.refused = time.Time{}
 	case r.Contact == report.Refuses && !r.Delayed:
-		p.refusal, p.refused = report.Refusal{Error: r.Error, Step: r.Step}, now
+		p.refusal, p.refused = report.Refusal{Error: r.Error, Step: r.Step, Cause: r.Cause}, now
 	}
 }
 
@@ -82,7 +82,8 @@ func (p *linkProbe) addHistory(link *report.Link, now time.Time) {
 		link.Resolved = slices.Clone(p.addresses)
 	}
 	if !p.refused.IsZero() && link.Contact != report.Refuses {
-		link.LastRefusal = &report.Refusal{Error: p.refusal.Error, Step: p.refusal.Step, Ago: now.Sub(p.refused).Seconds()}
+		link.LastRefusal = &report.Refusal{Error: p.refusal.Error, Step: p.refusal.Step, Cause: p.refusal.Cause,
+			Ago: now.Sub(p.refused).Seconds()}
 	}
 }
 

@@ -2,6 +2,7 @@ package replicastate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +23,12 @@ func (c Condition) Why() string {
 	return strings.Join(out, "; ")
 }
 
-// OfLeaderQuota must not change: nodes of all releases match it.
+// HeldByLeaderQuota reports whether the leader's replication quota throttles the follower, rather than its own.
+func (c Condition) HeldByLeaderQuota() bool {
+	return slices.Contains(c.Causes, CauseThrottled) && c.facts.Withheld
+}
+
+// OfLeaderQuota must not change: nodes of 0.4 and earlier match it.
 const OfLeaderQuota = "the leader's quota is used up"
 
 func (c Condition) numbers(cause Cause) string { // flat switch

@@ -1,8 +1,9 @@
 // Package report defines what a node reports about itself: Node, with its Observations, and the smaller
 // reports on consumers (Readers) and transactions (TxnReport).
 //
-// It holds data only. The packages that measure fill it in, and package explain interprets it, so neither
-// imports the other. A new finding needs a field here, its measurement, and a rule in explain.
+// It holds data, and the classes of errors (Cause). The packages that measure fill it in, and package explain
+// interprets it, so neither imports the other.
+// A new finding needs a field here, its measurement, and a rule in explain.
 //
 // # Invariants
 //

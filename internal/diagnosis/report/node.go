@@ -118,9 +118,8 @@ type Node struct {
 	// Clock is how far the node's clock is ahead of Asker's; Unsure is the margin of error.
 	Clock, Unsure time.Duration `json:"-"`
 
-	// These classify Short, NotReady and TLSReloadErrors.
+	// These classify Short and TLSReloadErrors.
 	ShortCause      Cause            `json:"shortCause,omitzero"`
-	NotReadyCause   Cause            `json:"notReadyCause,omitzero"`
 	TLSReloadCauses map[string]Cause `json:"tlsReloadCauses,omitempty"`
 }
 

@@ -92,7 +92,8 @@ func (w *window) describe() (report.ShareWindow, bool) {
 	case s.Head.State == sharestate.Available:
 		d.Head = report.HeadAvailable
 	default:
-		d.Head, d.Member, d.Client = report.HeadAcquired, s.Head.Member, w.l.clientOf(w.group, s.Head.Member)
+		d.Head, d.Member = report.HeadAcquired, s.Head.Member
+		d.Client, d.Host = w.l.clientOf(w.group, s.Head.Member)
 		d.Seconds = time.Since(s.Head.Acquired).Seconds()
 	}
 	if d.Full() {
@@ -101,13 +102,13 @@ func (w *window) describe() (report.ShareWindow, bool) {
 	return d, true
 }
 
-func (l *Leader) clientOf(g *group, member string) string {
+func (l *Leader) clientOf(g *group, member string) (client, host string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s := g.sessions[member]; s != nil {
-		return s.client
+		return s.client, s.host
 	}
-	return ""
+	return "", ""
 }
 
 // starved counts the waiting fetches of members that hold no record of the window.

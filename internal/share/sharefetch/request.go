@@ -22,6 +22,7 @@ type Request struct {
 	Epoch         int32 // of the session
 	Conn          Conn
 	Client        string // client ID and host, for diagnosis; only needed to open a session
+	Host          string // of Client
 	Partitions    []Named
 	Renews        bool   // IsRenewAck
 	Fetch         *Fetch // nil for ShareAcknowledge

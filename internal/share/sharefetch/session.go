@@ -37,6 +37,7 @@ type session struct {
 	fetched time.Time // when the last fetch began
 	conn    Conn
 	client  string
+	host    string
 	epoch   int32 // of the next request
 	entries []*entry
 	byID    map[model.TopicIDPartition]*entry
@@ -116,7 +117,8 @@ func (l *Leader) openLocked(r *Request, replaced *session) (*session, error) {
 	if limit := l.cfg.Settings.MaxSessions; replaced == nil && l.mu.sessions >= limit {
 		return nil, fmt.Errorf("%w: the broker has %d sessions (group.share.max.share.sessions)", ErrSessionLimit, limit)
 	}
-	s := &session{member: strings.Clone(r.Member), conn: r.Conn, client: r.Client, byID: map[model.TopicIDPartition]*entry{}}
+	s := &session{member: strings.Clone(r.Member), conn: r.Conn, client: r.Client, host: r.Host,
+		byID: map[model.TopicIDPartition]*entry{}}
 	if err := l.updateLocked(s, r.Partitions, nil); err != nil {
 		return nil, err
 	}
