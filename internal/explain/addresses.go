@@ -138,9 +138,10 @@ func checkClientAddresses(q *inquiry) {
 			f.Advice += advice
 			q.add(f, nil)
 		}
-		if lacking := slices.DeleteFunc(slices.Clone(active), func(id model.BrokerID) bool {
+		lacking := slices.DeleteFunc(slices.Clone(active), func(id model.BrokerID) bool {
 			return slices.Contains(ids, id) || len(q.Image.Brokers[id].Endpoints) == 0
-		}); len(lacking) > 0 && q.wholeCluster() && !q.Foreign {
+		})
+		if len(lacking) > 0 && q.wholeCluster() && !q.Foreign {
 			q.add(draft{Code: CodeConfigMismatch, Severity: Note, Risk: true, Culprit: named(OfSetting, "listeners"), Never: true,
 				Sentence: fmt.Sprintf("Listener %s is missing on %s, so a client of it would not reach the partitions there", name,
 					nodeList("broker", lacking)),
@@ -157,7 +158,8 @@ func (q *inquiry) addressFault(id model.BrokerID, e metadata.Endpoint, all []mod
 		if o, _ := q.Image.Endpoint(other, e.Name); other != id {
 			theirs := q.ownProbe(other, e.Name)
 			othersRemote = othersRemote || !isLoopback(o.Address())
-			othersWork = othersWork || theirs.Listener != "" && theirs.Error == "" && !theirs.Other
+			works := theirs.Listener != "" && theirs.Error == "" && !theirs.Other
+			othersWork = othersWork || works
 		}
 	}
 	interBroker := q.interBrokerAddress(id) == e.Address()
@@ -194,8 +196,13 @@ const ownTimeoutsMs = 15_000
 // isInconclusive reports whether a broker's probe of its own address timed out for a reason that need not affect clients:
 // its resolver, or the load on its host.
 func (q *inquiry) isInconclusive(id model.BrokerID, p report.Advertised) bool {
-	return p.Errno == "ETIMEDOUT" && (p.Step == report.StepResolve || p.FailingMs == 0 || q.starved(id) ||
-		q.hasDataClients(id) && (p.FailingMs < ownTimeoutsMs || q.Nodes[id].CPUWait >= cpuWaitLong))
+	if p.Errno != "ETIMEDOUT" {
+		return false
+	}
+	if p.Step == report.StepResolve || p.FailingMs == 0 || q.starved(id) {
+		return true
+	}
+	return q.hasDataClients(id) && (p.FailingMs < ownTimeoutsMs || q.Nodes[id].CPUWait >= cpuWaitLong)
 }
 
 // addAddressStep keeps the step at which an advertised address fails. The setting may be right, and DNS or a firewall wrong.
@@ -245,7 +252,9 @@ func checkRegistrations(q *inquiry) {
 		f := draft{Code: CodeRegistrationRejected, Severity: Warning, Never: true, Culprit: named(OfHost, e.Host),
 			Failure:  failureFacts{KafkaError: e.Error},
 			Evidence: map[string]any{"attempts": e.Count, "host": e.Host}}
-		switch b := q.Image.Brokers[id]; {
+		b := q.Image.Brokers[id]
+		acceptedSince := b != nil && b.Incarnation.String() == incarnation
+		switch {
 		case e.Ago > recentSeconds:
 			continue
 		case e.Error == "INCONSISTENT_CLUSTER_ID":
@@ -254,7 +263,7 @@ func checkRegistrations(q *inquiry) {
 			f.Advice = "Check its controller addresses. If it belongs here, format empty log directories for it with this cluster's ID:"
 			f.Command = "tidemark cluster id " + q.bootstrap()
 		case e.Request != "BrokerRegistration" || e.Error == "NOT_CONTROLLER" || e.Error == "REQUEST_TIMED_OUT" || isDenial(e) ||
-			b != nil && b.Incarnation.String() == incarnation:
+			acceptedSince:
 			continue
 		case e.Error == "DUPLICATE_BROKER_REGISTRATION":
 			if !q.Image.IsActive(id) || q.Nodes[id] == nil {

@@ -30,7 +30,8 @@ func checkBrokers(q *inquiry) {
 			q.addLookupFailure(id, &f)
 			if dns := q.dnsFinding(); dns != nil && f.Failure.Step == report.StepResolve && q.Image.Brokers[id].Fenced {
 				dns.amend(fmt.Sprintf("broker %d is offline, and cannot rejoin until names resolve", id))
-				if im := impactOf(q.claimBroker(id)); im.partitions > 0 {
+				im := impactOf(q.claimBroker(id))
+				if im.partitions > 0 {
 					dns.amend(nameOr(im.String(), "its replicas are out of sync"))
 				}
 				continue
@@ -104,8 +105,9 @@ func (q *inquiry) addFencingReason(id model.BrokerID, f *draft) {
 // this broker could lead.
 func (q *inquiry) claimBroker(id model.BrokerID) []*symptom {
 	return q.claim(func(s *symptom) bool {
-		return s.replica == id ||
-			s.p.Leader == model.NoBroker && (slices.Contains(s.p.ISR, id) || slices.Contains(s.p.ELR, id))
+		couldLead := slices.Contains(s.p.ISR, id) || slices.Contains(s.p.ELR, id)
+		awaited := s.p.Leader == model.NoBroker && couldLead
+		return s.replica == id || awaited
 	})
 }
 

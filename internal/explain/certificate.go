@@ -23,7 +23,7 @@ func checkCertificates(q *inquiry) {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(q.Nodes)) {
-		if q.scope.Broker != nil && *q.scope.Broker != id {
+		if q.scope.excludes(id) {
 			continue
 		}
 		checkTLSReload(q, id)

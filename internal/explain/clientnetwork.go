@@ -68,10 +68,12 @@ func checkClientNetwork(q *inquiry) {
 			abandoned := views[id].Collapsed() && q.leaderCount(id) > 0 &&
 				(h.Repeated || h.For >= abandonedAfter &&
 					slices.ContainsFunc(reach, func(other model.BrokerID) bool { return !views[other].Collapsed() }))
+			deadHost := len(reach) == 0 && h.Fault == health.Silent
+			portScan := len(reach) == 0 && len(fail) == 0 && !h.Data
 			switch {
-			case len(reach) == 0 && (h.Fault == health.Silent || !h.Data && len(fail) == 0): // a dead host, or a port scan
+			case deadHost, portScan:
 			case h.Fault == health.RequestsAbandoned && !abandoned:
-			case len(fail) > len(reach) || len(reach) == 0 && len(fail) > 0:
+			case len(fail) > len(reach):
 				ofHosts[h.Fault] = cmp.Or(ofHosts[h.Fault], new(clientPaths))
 				ofHosts[h.Fault].add(id, h, nil)
 			default:

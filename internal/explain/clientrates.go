@@ -104,7 +104,7 @@ func (q *inquiry) busyClients() (out []*busyClient) {
 	byKey := map[identity]*busyClient{}
 	for _, n := range q.reports() {
 		for _, r := range n.Clients {
-			if isOwnClient(r.ClientID) || q.scope.Broker != nil && *q.scope.Broker != n.ID {
+			if isOwnClient(r.ClientID) || q.scope.excludes(n.ID) {
 				continue
 			}
 			key := identity{report.ClientFamily(r.ClientID), r.Principal, r.Host}
@@ -145,7 +145,9 @@ func (c *busyClient) exceeded() int {
 // findingAbout returns the finding for the errors that the client receives, or nil.
 func (q *inquiry) findingAbout(c *busyClient) *draft {
 	for _, e := range q.observed {
-		if e.Host != c.Host || report.ClientFamily(e.ClientID) != report.ClientFamily(c.ClientID) && e.Request != "" {
+		// A closed connection has no client ID.
+		sameClient := e.Request == "" || report.ClientFamily(e.ClientID) == report.ClientFamily(c.ClientID)
+		if e.Host != c.Host || !sameClient {
 			continue
 		}
 		if i := slices.IndexFunc(q.findings, func(f draft) bool {

@@ -31,7 +31,8 @@ func (q *inquiry) lastChange(f *draft, of []*symptom) *Change {
 	}
 	for _, c := range slices.Backward(q.Changes) {
 		concerns := topics[c.Of] || c.Of == OfAllBrokers || c.isOfBroker()
-		if !concerns || !slices.Contains(names, c.Setting) || f.Since != nil && f.Since.Sub(c.At) > changeWindow {
+		tooOld := f.Since != nil && f.Since.Sub(c.At) > changeWindow
+		if !concerns || tooOld || !slices.Contains(names, c.Setting) {
 			continue
 		}
 		return &c

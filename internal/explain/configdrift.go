@@ -99,9 +99,10 @@ func checkConfigDrift(q *inquiry) {
 		if c.dynamic {
 			f.Command = q.alignCommand(c.name, q.config(holders[values[0]][0], c.name), odd)
 		}
-		if failed := q.takeErrors(func(e *report.Errors) bool {
+		failed := q.takeErrors(func(e *report.Errors) bool {
 			return e.Error == c.causes && q.isSymptom(e) && !q.hasCause(e)
-		}); len(failed) > 0 {
+		})
+		if len(failed) > 0 {
 			f.Severity, f.Risk, f.AffectsClients = Warning, false, true
 			f.Sentence += "; " + describeErrors(failed)
 		} else if !q.wholeCluster() {

@@ -102,7 +102,8 @@ const (
 func checkControllerLatency(q *inquiry) {
 	for _, id := range slices.Sorted(maps.Keys(q.Nodes)) {
 		d := q.Nodes[id].ControllerLatency
-		if d == nil || d.CommitMs < slowCommitMs && d.QueuedMs < slowQueueMs || q.located[id] {
+		slow := d != nil && (d.CommitMs >= slowCommitMs || d.QueuedMs >= slowQueueMs)
+		if !slow || q.located[id] {
 			continue
 		}
 		f := draft{Code: CodeControllerSlow, Severity: Warning, Culprit: controllerCulprit(id),

@@ -82,7 +82,8 @@ func checkPauses(q *inquiry) {
 		if n.CPUWait >= max(cpuWaitLong, 2*q.othersMedian(n.ID, func(o *report.Node) float64 { return o.CPUWait })) {
 			f.Advice = "Its threads are waiting for a CPU: raise its CPU limit, or remove other load from its host."
 		}
-		if level == health.Act || p.Count > 2 || p.Count == 2 && p.LongestMs >= longPauseMs {
+		twiceAndLong := p.Count == 2 && p.LongestMs >= longPauseMs
+		if level == health.Act || p.Count > 2 || twiceAndLong {
 			q.locate(n.ID, f)
 		} else if q.nodeInScope(n.ID) {
 			f.Severity, f.Sentence = Note, fmt.Sprintf("%s was just paused for %s", q.nodeLabel(n.ID), millis(p.LongestMs))

@@ -16,7 +16,8 @@ func checkDeletedTopics(q *inquiry) {
 	var latest report.NodeEvent
 	for _, n := range q.reports() {
 		for _, e := range n.Events {
-			if e.Kind != report.TopicDeleted || q.At.Sub(e.At) >= uncleanWindow || !q.wholeCluster() && q.scope.Topic != e.Topic {
+			inScope := q.wholeCluster() || q.scope.Topic == e.Topic
+			if e.Kind != report.TopicDeleted || q.At.Sub(e.At) >= uncleanWindow || !inScope {
 				continue
 			}
 			topics[e.Topic] = true

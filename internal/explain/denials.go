@@ -74,8 +74,9 @@ func explains(d report.Denial, e *report.Errors) bool {
 		return e.Request == "InitProducerId" && d.Type == "Topic" && d.Name() == ""
 	}
 	// The errors of a commit have the group as their resource, whatever was denied.
-	return deniedTypes[e.Error] == d.Type && d.Name() != "" && (d.Name() == e.Resource || e.Resource == "" ||
-		d.Type != "Group" && !slices.Contains([]string{"Produce", "FetchConsumer", "Metadata", "ListOffsets"}, e.Request))
+	namesOther := d.Type != "Group" && !slices.Contains([]string{"Produce", "FetchConsumer", "Metadata", "ListOffsets"}, e.Request)
+	fits := d.Name() == e.Resource || e.Resource == "" || namesOther
+	return deniedTypes[e.Error] == d.Type && d.Name() != "" && fits
 }
 
 func (q *inquiry) addDenials(f *draft, denials []report.Denial) {

@@ -46,8 +46,8 @@ const responseDelay = 2 * time.Second
 // endedTierFault returns the fault, no longer present, that caused the last error of a series. n may be nil.
 func endedTierFault(n *report.Node, e *report.Errors) (report.TierFault, bool) {
 	current := func(f report.TierFault) bool { return f.Operation == report.TierRead && f.Topic == e.Resource }
-	if n == nil || n.Tier == nil || e.Request != "FetchConsumer" && e.Request != "ListOffsets" ||
-		slices.ContainsFunc(n.Tier.Faults, current) {
+	reads := e.Request == "FetchConsumer" || e.Request == "ListOffsets"
+	if n == nil || n.Tier == nil || !reads || slices.ContainsFunc(n.Tier.Faults, current) {
 		return report.TierFault{}, false
 	}
 	for _, f := range n.Tier.Ended {

@@ -40,6 +40,9 @@ func (s Scope) Check(e *Evidence) error {
 	return nil
 }
 
+// excludes reports whether the scope is a different broker.
+func (s Scope) excludes(id model.BrokerID) bool { return s.Broker != nil && *s.Broker != id }
+
 func (s Scope) holds(p *Placed) bool {
 	return (s.Topic == "" || p.TP.Topic == s.Topic) && (s.Partition == nil || p.TP.Partition == *s.Partition) &&
 		(s.Broker == nil || slices.Contains(p.Replicas, *s.Broker))
@@ -192,7 +195,8 @@ func (q *inquiry) collect() {
 					f = &b.Followers[k]
 				}
 			}
-			if f != nil || slices.Contains(p.Missing, r) || p.Stalled && slices.Contains(full, r) {
+			stalls := p.Stalled && slices.Contains(full, r)
+			if f != nil || slices.Contains(p.Missing, r) || stalls {
 				q.symptoms = append(q.symptoms, &symptom{p: p, replica: r, log: b, reported: f})
 			}
 		}

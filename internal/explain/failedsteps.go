@@ -101,7 +101,8 @@ func (q *inquiry) takeWidespread(links []report.Link) []report.Link {
 		}
 		groups := groupLinks(g.links)
 		mutual := step == report.StepResolve && len(nodes) == 2 && groups[0].node == model.NoBroker // each end fails on its own
-		if len(groups) < 2 && !mutual || 2*len(nodes) <= len(q.Nodes) {
+		noCommonNode := len(groups) >= 2 || mutual
+		if !noCommonNode || 2*len(nodes) <= len(q.Nodes) {
 			continue
 		}
 		f := draft{Code: CodeNetwork, Severity: Critical, Culprit: named(OfNetwork, "mtu"), Evidence: g.evidence(), Advice: mtuAdvice,

@@ -22,8 +22,9 @@ func checkLogDirs(q *inquiry) {
 			}
 			of := q.claim(func(s *symptom) bool {
 				offline := !d.Online && s.p.Leader == model.NoBroker && slices.Contains(s.p.Replicas, id)
-				return (s.replica == id || offline) && s.p.Dir(id) == d.ID || s.replica == id &&
-					s.hasCause(replicastate.CauseLogDirOffline, replicastate.CauseDiskFull)
+				inDir := (s.replica == id || offline) && s.p.Dir(id) == d.ID
+				blamedByLeader := s.replica == id && s.hasCause(replicastate.CauseLogDirOffline, replicastate.CauseDiskFull)
+				return inDir || blamedByLeader
 			})
 			if len(of) == 0 && !q.dirInScope(id, d.ID) {
 				continue

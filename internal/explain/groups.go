@@ -38,8 +38,10 @@ func checkRebalances(q *inquiry) {
 	for _, n := range q.reports() {
 		for _, r := range n.Rebalancing {
 			// A client with a long timeout causes trouble at long intervals.
-			if quiet := max(rebalanceQuietSeconds, 2*r.Seconds/float64(r.Returns+r.Rejoins+1)); r.Ago <= quiet &&
-				(r.Returns >= returnsMin || r.Departures >= returnsMin && r.Returns >= returnsMin-1 || r.Rejoins >= rejoinsMin) {
+			quiet := max(rebalanceQuietSeconds, 2*r.Seconds/float64(r.Returns+r.Rejoins+1))
+			leftAgain := r.Departures >= returnsMin && r.Returns >= returnsMin-1
+			repeated := r.Returns >= returnsMin || leftAgain || r.Rejoins >= rejoinsMin
+			if repeated && r.Ago <= quiet {
 				q.addGroupFinding(rebalancingFinding(r, n.Stalled))
 			}
 		}
@@ -104,7 +106,8 @@ func (q *inquiry) addGroupFinding(f draft) {
 	}
 	if f.Severity != Note {
 		evicted := func(e *report.Errors) bool { return e.Resource == f.Culprit.Name && isEviction(e) }
-		if failed := q.takeErrors(evicted); failed != nil {
+		failed := q.takeErrors(evicted)
+		if failed != nil {
 			f.attach(failedRequests, describeErrors(failed[:1]), false)
 		}
 	}

@@ -37,8 +37,10 @@ func checkSharedTransactionalIDs(q *inquiry) {
 		}
 		slices.Sort(clients[id])
 		failed := q.takeErrors(func(e *report.Errors) bool { // also those of its Produce requests, which name the topic
-			return fenced(e) && e.Resource == id ||
-				!fenced(e) && isFencing(e) && slices.Contains(clients[id], clientOf(e))
+			if fenced(e) {
+				return e.Resource == id
+			}
+			return isFencing(e) && slices.Contains(clients[id], clientOf(e))
 		})
 		q.add(draft{Code: CodeClientRejected, Severity: Warning, Culprit: named(OfClient, clients[id][0]), Never: true,
 			Sentence: fmt.Sprintf("Producers %s use the same transactional.id %s and keep fencing each other (%d errors)",

@@ -149,7 +149,8 @@ func checkLinks(q *inquiry) {
 	// The queried node's failure to reach a peer says nothing about a peer that others reach.
 	for _, l := range q.allLinks {
 		used := l.Role == report.AsBroker || q.Image.Brokers[l.To] == nil
-		if c := q.Contact[l.To]; used && c != "" && (l.From != q.Asker && l.Contact == report.Answers || q.excused[l.To]) {
+		reachedByOther := l.From != q.Asker && l.Contact == report.Answers
+		if used && q.Contact[l.To] != "" && (reachedByOther || q.excused[l.To]) {
 			q.Contact[l.To] = report.Answers
 		}
 	}
@@ -166,7 +167,9 @@ func (q *inquiry) broken(l *report.Link) bool {
 	if isLossy(l) && (l.Receiving || q.running(l.To)) {
 		return true
 	}
-	if n := q.Nodes[l.To]; l.Contact == report.Answers || !q.running(l.To) || n != nil && n.At.Sub(n.Started) < startupGrace {
+	n := q.Nodes[l.To]
+	justStarted := n != nil && n.At.Sub(n.Started) < startupGrace
+	if l.Contact == report.Answers || !q.running(l.To) || justStarted {
 		return false
 	}
 	switch starting := q.Image.Brokers[l.To] != nil && !q.Image.IsActive(l.To); {
@@ -281,9 +284,9 @@ func (q *inquiry) reportRefusals(g linkGroup) {
 func (q *inquiry) reportBroken(g linkGroup) {
 	l := g.links[0]
 	wrongAddress := func(x report.Link) bool {
-		return x.To == l.To && x.Role == report.AsBroker &&
-			(x.Misrouted || x.Contact == report.Gone || x.Contact != report.Answers && isLoopback(x.Address) &&
-				!isLoopback(q.interBrokerAddress(x.From)))
+		remoteLoopback := x.Contact != report.Answers && isLoopback(x.Address) && !isLoopback(q.interBrokerAddress(x.From))
+		leadsElsewhere := x.Misrouted || x.Contact == report.Gone || remoteLoopback
+		return x.To == l.To && x.Role == report.AsBroker && leadsElsewhere
 	}
 	reached := slices.ContainsFunc(q.allLinks, func(x report.Link) bool {
 		return x.To == l.To && x.Role == l.Role && x.Contact == report.Answers
@@ -328,8 +331,11 @@ func (q *inquiry) describePair(g *linkGroup, f *draft) {
 	f.Culprit = pathCulprit(l.From, l.To)
 	f.Advice = "Check the firewall rules and the route between these two hosts, in both directions. Both processes are running."
 	a, b := min(l.From, l.To), max(l.From, l.To)
+	congested := q.addCongestion(g, f, fmt.Sprintf("The network between nodes %d and %d", a, b))
+	if congested {
+		return
+	}
 	switch {
-	case q.addCongestion(g, f, fmt.Sprintf("The network between nodes %d and %d", a, b)):
 	case g.loss() > 0:
 		f.Sentence = fmt.Sprintf("The network between nodes %d and %d is losing packets (%.0f%% of TCP segments are retransmitted)",
 			a, b, g.loss())
@@ -345,8 +351,11 @@ func (q *inquiry) describeNode(g *linkGroup, f *draft) {
 	l, who, peers := g.links[0], q.nodeLabel(g.node), nodeList("node", g.peers)
 	f.Culprit = q.nodeCulprit(g.node)
 	f.Advice = "Check that node's network interface, routes and firewall. Its process is running, and its peers are not at fault."
+	congested := q.addCongestion(g, f, "The network link of "+lowerFirst(who))
+	if congested {
+		return
+	}
 	switch {
-	case q.addCongestion(g, f, "The network link of "+lowerFirst(who)):
 	case g.loss() > 0:
 		f.Sentence = fmt.Sprintf("%s is losing packets on its connections with %s (up to %.0f%% of TCP segments are retransmitted)",
 			who, peers, g.loss())

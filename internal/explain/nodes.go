@@ -117,8 +117,9 @@ func (q *inquiry) slowWait(leader *report.Node, w report.Wait) bool {
 	accounts := func(l report.Latency) bool {
 		return l.Request == "Produce" && isElevated(l) && w.MeanMs >= max(l.MedianMs/2, latencyFloorMs/2)
 	}
-	return (w.MeanMs >= waitLong || slices.ContainsFunc(leader.Latencies, accounts)) && w.Acks > waitsFew && w.Last != model.NoBroker &&
-		(q.scope.Topic == "" || w.Topic == q.scope.Topic)
+	slow := w.MeanMs >= waitLong || slices.ContainsFunc(leader.Latencies, accounts)
+	inScope := q.scope.Topic == "" || w.Topic == q.scope.Topic
+	return slow && inScope && w.Acks > waitsFew && w.Last != model.NoBroker
 }
 
 // checkProduceLatency reports the replica that delays acks=all writes, even if it is in sync. If that broker already
@@ -131,7 +132,7 @@ func checkProduceLatency(q *inquiry) {
 	waits, leaders := map[key][]report.Wait{}, map[key][]model.BrokerID{}
 	for _, id := range slices.Sorted(maps.Keys(q.Nodes)) {
 		for _, w := range q.Nodes[id].Waits {
-			if !q.slowWait(q.Nodes[id], w) || q.scope.Broker != nil && w.Last != *q.scope.Broker {
+			if !q.slowWait(q.Nodes[id], w) || q.scope.excludes(w.Last) {
 				continue
 			}
 			if q.located[id] { // a faulty leader makes its healthy followers look slow

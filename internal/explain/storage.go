@@ -101,7 +101,7 @@ func (q *inquiry) failedReplicas(n *report.Node, online bool) (
 			failed[model.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = &r
 		}
 	}
-	if len(failed) == 0 || q.scope.Broker != nil && *q.scope.Broker != n.ID {
+	if len(failed) == 0 || q.scope.excludes(n.ID) {
 		return nil, nil
 	}
 	if i := slices.IndexFunc(q.partitions, func(p Placed) bool { return failed[p.TP] != nil }); i >= 0 {

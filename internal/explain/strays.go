@@ -10,7 +10,7 @@ func checkStrays(q *inquiry) {
 	}
 	for _, n := range q.reports() {
 		for _, d := range n.Dirs {
-			if !d.Online || d.Strays == 0 || q.scope.Broker != nil && *q.scope.Broker != n.ID {
+			if !d.Online || d.Strays == 0 || q.scope.excludes(n.ID) {
 				continue
 			}
 			f := draft{Code: CodeStrayReplicas, Culprit: diskCulprit(n.ID, d.Path), Never: true,

@@ -42,7 +42,8 @@ func nameSuspects(q *inquiry) {
 		for _, restarts := range []bool{false, true} {
 			k := slices.IndexFunc(changes, func(c Change) bool {
 				before := s.onset.Sub(c.At)
-				return c.Kind == report.Reconfigured == restarts && before >= -suspectLag && before <= suspectWindow && s.mayFollow(c)
+				isRestart := c.Kind == report.Reconfigured
+				return isRestart == restarts && before >= -suspectLag && before <= suspectWindow && s.mayFollow(c)
 			})
 			if k >= 0 {
 				c := changes[k]
@@ -95,7 +96,8 @@ func (s occurrence) mayFollow(c Change) bool { // flat switch
 	case report.CertificateReloaded:
 		return onNode && (step == report.StepTLS || s.Code == CodeCertificateExpired)
 	case report.ReassignmentStarted:
-		return s.Code.has(followsMoves) || s.failsOn(c) && s.Code == CodeClientErrors
+		failsOnTopic := s.Code == CodeClientErrors && s.failsOn(c)
+		return s.Code.has(followsMoves) || failsOnTopic
 	case report.PartitionsAdded, report.TopicRemoved, report.TopicRecreated:
 		if s.Code.has(followsTopicChange) {
 			return c.Of == OfTopicNamed(s.About.Partition.Topic)

@@ -29,8 +29,9 @@ func isOngoing(e *report.Errors) bool {
 func (q *inquiry) collectErrors() {
 	for _, n := range q.reports() {
 		for _, e := range n.Errors {
-			if classOf(&e) != routine && !followsEndedTierFault(n, &e) && (q.scope.Topic == "" || e.Resource == q.scope.Topic) &&
-				(q.scope.Broker == nil || e.Node == *q.scope.Broker || e.Request == "BrokerRegistration") {
+			topicInScope := q.scope.Topic == "" || e.Resource == q.scope.Topic
+			nodeInScope := !q.scope.excludes(e.Node) || e.Request == "BrokerRegistration" // a controller reports those
+			if topicInScope && nodeInScope && classOf(&e) != routine && !followsEndedTierFault(n, &e) {
 				q.clientErrors = append(q.clientErrors, &e)
 			}
 		}
@@ -56,9 +57,11 @@ func (q *inquiry) isSymptom(e *report.Errors) bool {
 	case rejection:
 		return e.Ago <= lingerSeconds
 	case connection:
+		if e.Active >= sustainedActive {
+			return e.Ago <= recentSeconds
+		}
 		// A client that backs off tries each broker only every 10 s or so.
-		backsOff := e.Count >= backoffAttempts && e.Seconds >= recentSeconds && e.Ago <= 2*recentSeconds && failureOf(e).step != ""
-		return e.Ago <= recentSeconds && e.Active >= sustainedActive || backsOff && e.Active < sustainedActive
+		return e.Count >= backoffAttempts && e.Seconds >= recentSeconds && e.Ago <= 2*recentSeconds && failureOf(e).step != ""
 	}
 	return isOngoing(e)
 }
@@ -119,7 +122,9 @@ func (q *inquiry) rootCause() (best *draft) {
 
 // hasCause reports whether a fault of the cluster accounts for the errors.
 func (q *inquiry) hasCause(e *report.Errors) bool {
-	if class := classOf(e); class == rejection || e.Error == "UNKNOWN_TOPIC_OR_PARTITION" && q.Quorum.Leader != model.NoBroker {
+	// Without a controller, a topic may be missing because it cannot be created.
+	wrongTopic := e.Error == "UNKNOWN_TOPIC_OR_PARTITION" && q.Quorum.Leader != model.NoBroker
+	if classOf(e) == rejection || wrongTopic {
 		return false
 	}
 	cause := q.rootCause()
@@ -138,8 +143,13 @@ func checkErrors(q *inquiry) {
 		}
 		first := q.clientErrors[i]
 		list := q.takeErrors(func(e *report.Errors) bool {
-			return q.isSymptom(e) && e.Error == first.Error &&
-				(e.Request != "" || e.Request == first.Request && e.Resource == first.Resource && failAlike(e, first))
+			if !q.isSymptom(e) || e.Error != first.Error {
+				return false
+			}
+			if e.Request != "" {
+				return true
+			}
+			return first.Request == "" && e.Resource == first.Resource && failAlike(e, first)
 		})
 		ongoing := slices.ContainsFunc(list, isOngoing)
 		switch {
@@ -248,8 +258,9 @@ const (
 )
 
 func isElevated(l report.Latency) bool {
-	return l.Count >= latencyRequestsMin && l.BaselineMs > 0 && l.SustainedMs >= max(latencyFloorMs, latencyFactor*l.BaselineMs) ||
-		l.Count > waitsFew && l.MedianMs >= latencyLongMs
+	aboveBaseline := l.Count >= latencyRequestsMin && l.BaselineMs > 0 && l.SustainedMs >= max(latencyFloorMs, latencyFactor*l.BaselineMs)
+	long := l.Count > waitsFew && l.MedianMs >= latencyLongMs
+	return aboveBaseline || long
 }
 
 // checkLatency reports requests that are slow against their own baseline, or have no response.

@@ -81,7 +81,8 @@ func allCoordinators(img *metadata.Image, reports map[model.BrokerID]report.TxnR
 func checkTransactions(q *inquiry) {
 	var lists [][]BlockingTxn
 	for _, t := range q.Transactions {
-		if t.Unchecked || !q.has(t.TP()) || t.Owner != nil && q.At.Sub(t.Owner.Started) < report.LongTransaction {
+		young := t.Owner != nil && q.At.Sub(t.Owner.Started) < report.LongTransaction
+		if t.Unchecked || young || !q.has(t.TP()) {
 			continue
 		}
 		if i := slices.IndexFunc(lists, func(l []BlockingTxn) bool {

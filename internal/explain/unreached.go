@@ -22,10 +22,13 @@ func (q *inquiry) hasDataClients(id model.BrokerID) bool {
 // bypasses reports whether a host that uses other brokers is known to send a leader no data request.
 func (q *inquiry) bypasses(host string, leader model.BrokerID) bool {
 	own := q.Nodes[leader]
-	if own == nil || own.Started.IsZero() || own.At.Sub(own.Started) < unreachedAfter || !q.Image.IsActive(leader) ||
-		own.ClientPaths != nil && len(own.ClientPaths.Hosts) >= health.ClientHostsMax ||
-		isRackAware(q.config(leader, "replica.selector.class")) || // it may fetch from a follower
-		slices.ContainsFunc(own.Errors, func(e report.Errors) bool { return e.Host == host && e.Ago <= lingerSeconds }) {
+	if own == nil || own.Started.IsZero() || own.At.Sub(own.Started) < unreachedAfter || !q.Image.IsActive(leader) {
+		return false
+	}
+	hostsOmitted := own.ClientPaths != nil && len(own.ClientPaths.Hosts) >= health.ClientHostsMax
+	mayUseFollower := isRackAware(q.config(leader, "replica.selector.class"))
+	getsErrors := slices.ContainsFunc(own.Errors, func(e report.Errors) bool { return e.Host == host && e.Ago <= lingerSeconds })
+	if hostsOmitted || mayUseFollower || getsErrors {
 		return false
 	}
 	uses := func(n *report.Node) bool { h, _ := n.ClientPaths.Host(host); return h.Data }
