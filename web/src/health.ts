@@ -23,8 +23,8 @@ export function brokerHealth(b: Broker, view: View): Health {
   if (b.fault) return { tone: "bad", label: "Unreachable" };
   if (b.outOfSync) return { tone: "warn", label: "Out of sync" };
   const blamed = view.diagnosis.findings.some(
-    ({ severity, culprit }) =>
-      severity !== "note" && ["broker", "disk"].includes(culprit.kind) && culprit.id.split(":")[0] === String(b.id),
+    ({ severity, culprit, about }) =>
+      severity !== "note" && ["broker", "disk"].includes(culprit.kind) && about?.nodes?.includes(b.id),
   );
   if (blamed) return { tone: "warn", label: "Degraded" };
   return b.contact === "answers" ? { tone: "ok", label: "Online" } : { tone: "unknown", label: "Unknown" };

@@ -16,6 +16,7 @@ export interface Finding {
   severity: "critical" | "warning" | "note";
   sentence: string;
   culprit: { kind: string; id: string };
+  about?: { nodes?: number[]; setting?: string; user?: string; clientId?: string };
   since?: string;
   sinceBefore?: boolean;
   advice?: string;
@@ -131,7 +132,7 @@ export interface View {
     noticed: Record<string, string>;
   };
   restarts: { sentence: string; advice?: string; brokers: { broker: number; answer: string; why?: string }[] | null };
-  throttled?: { text: string }[];
+  throttled?: { quota: string; user?: string; clientId?: string; text: string }[];
   brokers: Broker[];
   partitions: Partition[];
   events: ClusterEvent[];

@@ -47,11 +47,14 @@ export function Findings() {
   const { view } = useCluster();
   const { diagnosis, restarts } = view,
     { tone } = clusterHealth(view);
-  const first = diagnosis.findings.find((f) => f.sentence === diagnosis.sentence);
+  const first = diagnosis.findings.find((f) => f.severity !== "note" || f.affectsClients);
   const rest = diagnosis.findings.filter((f) => f !== first),
     notes = rest.filter((f) => f.severity === "note");
   // The headline has the longest delay of all brokers, which this node's own delay would contradict.
-  const throttled = view.throttled?.filter(({ text }) => !diagnosis.sentence.startsWith(text.replace(/: [^:]*$/, ":")));
+  const quota = first?.code === "CLIENT_THROTTLED" ? first.about : undefined;
+  const throttled = view.throttled?.filter(
+    (t) => !(t.quota === quota?.setting && t.user === quota.user && t.clientId === quota.clientId),
+  );
   return (
     <section class="card verdict" aria-label="Findings">
       <div class={`finding headline ${tone}`}>
