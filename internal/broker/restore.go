@@ -8,13 +8,15 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/partition"
 	"tidemark/internal/producer"
 	"tidemark/internal/tier"
 )
 
-// RestoreReplicas starts replicas of recovering topics at the end of their remote segments. It can be repeated.
+// RestoreReplicas starts replicas of recovering topics or offline partitions at the end of their remote segments.
+// It can be repeated.
 func (b *Broker) RestoreReplicas(ctx context.Context, all []tier.Restore) tier.RestoreResult {
-	result := tier.RestoreResult{Store: b.cfg.RemoteStore, Errors: make([]string, len(all))}
+	result := tier.RestoreResult{Store: b.cfg.RemoteStore, Errors: make([]string, len(all)), InPlace: true}
 	var wg sync.WaitGroup
 	for i, r := range all {
 		wg.Go(func() {
@@ -35,9 +37,16 @@ func (b *Broker) restoreReplica(ctx context.Context, r tier.Restore) error {
 	}
 	t, mp, ok := img.PartitionByID(id)
 	switch {
+	case ok && r.InPlace != nil && img.IsTiered(t.Name):
+		if err := r.CheckInPlace(offlineReplica(img, mp, p)); err != nil || r.InPlace.ValidateOnly {
+			return err
+		}
+	case r.InPlace != nil:
+		return errors.New("the topic is not tiered")
 	case !ok || !img.IsRecovering(t.Name):
 		return errors.New("the topic is not being recovered")
-	case p.LogEnd() == r.End:
+	}
+	if p.LogEnd() == r.End {
 		return nil
 	}
 	s, err := p.RemoteState(ctx, r.LastEpoch, r.End-1)
@@ -47,7 +56,7 @@ func (b *Broker) restoreReplica(ctx context.Context, r tier.Restore) error {
 	if s.End != r.End || s.LastEpoch() != r.LastEpoch {
 		return fmt.Errorf("the segment ends at offset %d in leader epoch %d, not at %d in %d", s.End, s.LastEpoch(), r.End, r.LastEpoch)
 	}
-	if err := checkForeignProducers(img, t.Name, s.Producers); err != nil {
+	if err := checkForeignProducers(img, t.Name, s.Producers, r.InPlace != nil); err != nil {
 		return err
 	}
 	// Finishing the recovery raises the epoch, so this fails on a replica that serves clients.
@@ -55,9 +64,20 @@ func (b *Broker) restoreReplica(ctx context.Context, r tier.Restore) error {
 	return p.StartFromRemote(mp.LeaderEpoch, r.Start, s)
 }
 
+func offlineReplica(img *metadata.Image, mp *metadata.Partition, p *partition.Partition) tier.OfflineReplica {
+	o := tier.OfflineReplica{Leader: mp.Leader, LeaderEpoch: mp.LeaderEpoch, LocalStart: p.Log().Start(), End: p.LogEnd()}
+	o.LastEpoch = p.Log().EpochAt(o.End - 1)
+	for _, id := range mp.Replicas {
+		if b := img.Brokers[id]; b != nil && b.Fenced {
+			o.Stopped = append(o.Stopped, id)
+		}
+	}
+	return o
+}
+
 // checkForeignProducers rejects a state that would block read_committed consumers forever, or in which
 // a local producer's records would be dropped as duplicates.
-func checkForeignProducers(img *metadata.Image, topic string, snapshot []byte) error {
+func checkForeignProducers(img *metadata.Image, topic string, snapshot []byte, sameCluster bool) error {
 	table, err := producer.Restore(snapshot)
 	if err != nil {
 		return err
@@ -65,6 +85,9 @@ func checkForeignProducers(img *metadata.Image, topic string, snapshot []byte) e
 	for _, s := range table.States() {
 		if s.TxnStart != model.NoOffset {
 			return fmt.Errorf("producer %d has an open transaction at offset %d", s.ID, s.TxnStart)
+		}
+		if sameCluster {
+			continue
 		}
 		if producer.MayBeAssigned(s.ID, img.OwnProducerIDs(topic)) ||
 			int64(s.ID) >= img.NextProducerID && s.ID < metadata.AllocatedProducerIDs {

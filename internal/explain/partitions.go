@@ -19,13 +19,11 @@ func checkOfflinePartitions(q *inquiry) {
 		return
 	}
 	p := of[0].p
+	advice, command := q.electionAdvice(of)
 	q.add(draft{Code: CodeNoLeader, Severity: Critical, Culprit: named(OfTopic, p.TP.Topic),
 		Sentence: "No replica is eligible to become leader",
 		Evidence: map[string]any{"candidates": Candidates(q.Evidence, p)},
-		Advice: "Start the brokers that were last in the ISR. If their data is permanently lost, an unclean leader election " +
-			"brings the partition back online, but loses the records that only those brokers had. If no replica is left, " +
-			"run tidemark partitions recreate.",
-		Command: q.electCommand("--unclean"),
+		Advice:   advice, Command: command,
 	}, of)
 }
 

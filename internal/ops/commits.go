@@ -79,6 +79,10 @@ func (a *Admin) CapOffsets(ctx context.Context, limits Offsets, dryRun bool) (ca
 	if err != nil {
 		return nil, nil, err
 	}
+	return a.capListed(ctx, groups, limits, dryRun)
+}
+
+func (a *Admin) capListed(ctx context.Context, groups []GroupSummary, limits Offsets, dryRun bool) (capped, active []string, err error) {
 	beyond := make([]bool, len(groups))
 	errs := forEach(len(groups), func(i int) error {
 		ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)

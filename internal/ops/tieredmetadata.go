@@ -19,10 +19,11 @@ import (
 type segmentStates struct {
 	partitions int32 // of the metadata topic; 0 if it does not exist
 	finished   map[model.UUID]bool
+	deleting   map[model.UUID]bool
 }
 
-// knownSegments reads the metadata partitions that cover t. It fails if this cluster is deleting one of t's segments.
-func (a *Admin) knownSegments(ctx context.Context, t *inventory.Topic) (known segmentStates, err error) {
+// segmentStates reads the metadata partitions that cover t.
+func (a *Admin) segmentStates(ctx context.Context, t *inventory.Topic) (known segmentStates, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	topics, err := a.adm.ListTopics(kadm.WithAuthorizedOps(ctx), tier.MetadataTopic)
@@ -34,18 +35,26 @@ func (a *Admin) knownSegments(ctx context.Context, t *inventory.Topic) (known se
 	} else if err != nil {
 		return known, fmt.Errorf("describe %s: %w", tier.MetadataTopic, err)
 	}
-	known = segmentStates{int32(len(topics[tier.MetadataTopic].Partitions)), map[model.UUID]bool{}}
-	deleting := map[model.UUID]bool{}
+	known = segmentStates{int32(len(topics[tier.MetadataTopic].Partitions)), map[model.UUID]bool{}, map[model.UUID]bool{}}
 	err = a.readSegmentRecords(ctx, t, known.partitions, func(r tier.Record) {
 		known.finished[r.Segment.ID] = known.finished[r.Segment.ID] || r.Segment.State == tier.CopyFinished
-		deleting[r.Segment.ID] = deleting[r.Segment.ID] || r.Segment.State >= tier.DeleteStarted
+		known.deleting[r.Segment.ID] = known.deleting[r.Segment.ID] || r.Segment.State >= tier.DeleteStarted
 	})
 	if err != nil {
 		return known, fmt.Errorf("read %s: %w", tier.MetadataTopic, err)
 	}
+	return known, nil
+}
+
+// knownSegments is segmentStates, but fails if this cluster is deleting one of t's segments.
+func (a *Admin) knownSegments(ctx context.Context, t *inventory.Topic) (segmentStates, error) {
+	known, err := a.segmentStates(ctx, t)
+	if err != nil {
+		return known, err
+	}
 	for _, p := range t.Partitions {
 		for _, s := range p.Recoverable() {
-			if deleting[s.ID] {
+			if known.deleting[s.ID] {
 				return known, permanent{fmt.Errorf("the topic was deleted in this cluster, which is deleting its segments; "+
 					"recover it into another cluster (segment %s of %s)", s.ID, p.ID())}
 			}

@@ -42,7 +42,8 @@ func ScanBucket(ctx context.Context, b layout.Bucket, s TieredSelection) (*inven
 	return inv, nil
 }
 
-// TieredRecovery describes the recovery of topics from the bucket of a cluster that is gone.
+// TieredRecovery describes the recovery of topics from the bucket of a cluster that is gone, or of offline
+// partitions from the cluster's own bucket.
 type TieredRecovery struct {
 	Bucket            layout.Bucket
 	Endpoint          string // of an S3-compatible store
@@ -61,6 +62,12 @@ type RecoveryPlan struct {
 	Topics    []*RecoveredTopic `json:"topics"`
 	Skipped   []string          `json:"skipped"` // topics that the cluster already serves
 
+	InPlace []*OfflinePartition `json:"inPlace,omitempty"`
+	Offline []*OfflinePartition `json:"offline,omitempty"` // those that cannot be recovered
+	// Rewound and MaySkip are the groups with offsets beyond the ends of InPlace. Those in MaySkip have members, and stay unchanged.
+	Rewound []string `json:"rewound,omitempty"`
+	MaySkip []string `json:"maySkip,omitempty"`
+
 	request TieredRecovery
 }
 
@@ -75,12 +82,9 @@ type RecoveredTopic struct {
 
 // PlanRecovery validates a recovery without changing the bucket or the cluster.
 func (a *Admin) PlanRecovery(ctx context.Context, r TieredRecovery) (*RecoveryPlan, error) {
-	inv, err := ScanBucket(ctx, r.Bucket, r.Topics)
+	inv, err := scanForRecovery(ctx, r.Bucket, r.Topics)
 	if err != nil {
 		return nil, err
-	}
-	if len(inv.Topics) == 0 {
-		return nil, fmt.Errorf("%s has no segments; check the bucket and the prefix", r.Bucket)
 	}
 	plan := &RecoveryPlan{Location: inv.Location, Owner: inv.Owner, Topics: []*RecoveredTopic{}, Skipped: []string{}, request: r}
 	if plan.ClusterID, err = a.ClusterID(ctx); err != nil {
@@ -99,18 +103,54 @@ func (a *Admin) PlanRecovery(ctx context.Context, r TieredRecovery) (*RecoveryPl
 	if r.ReplicationFactor < 0 { // the cluster's default is often 1
 		plan.request.ReplicationFactor = int16(min(3, len(brokers)))
 	}
-	for i, t := range inv.Topics {
-		if i > 0 && inv.Topics[i-1].Name == t.Name {
-			return nil, fmt.Errorf("the bucket has several topics named %q, because it was deleted and created again; compare their "+
-				"last uploads with tidemark tiered list, and select one, such as --topic %s:%s", t.Name, t.Name, t.ID)
-		}
+	if err := requireUniqueNames(inv); err != nil {
+		return nil, err
 	}
 	for _, t := range inv.Topics {
 		if err := a.planTopicRecovery(ctx, plan, t); err != nil {
 			return nil, fmt.Errorf("cannot recover topic %q: %w", t.Name, err)
 		}
 	}
+	if len(plan.InPlace) > 0 {
+		_ = a.capGroups(ctx, plan, ConsumerType, true) // only names the groups; Recover reports a failure
+	}
 	return plan, nil
+}
+
+func scanForRecovery(ctx context.Context, b layout.Bucket, topics TieredSelection) (*inventory.Inventory, error) {
+	inv, err := ScanBucket(ctx, b, topics)
+	if err == nil && len(inv.Topics) == 0 {
+		return nil, fmt.Errorf("%s has no segments; check the bucket and the prefix", b)
+	}
+	return inv, err
+}
+
+func requireUniqueNames(inv *inventory.Inventory) error {
+	for i, t := range inv.Topics {
+		if i > 0 && inv.Topics[i-1].Name == t.Name {
+			return fmt.Errorf("the bucket has several topics named %q, because it was deleted and created again; compare their "+
+				"last uploads with tidemark tiered list, and select one, such as --topic %s:%s", t.Name, t.Name, t.ID)
+		}
+	}
+	return nil
+}
+
+// checkPartitions rejects defects that the operator has not accepted. AllowLoss cannot choose between two histories.
+func (r TieredRecovery) checkPartitions(ctx context.Context, partitions []*inventory.Partition) error {
+	if err := inventory.CompareOverlaps(ctx, r.Bucket, partitions); err != nil {
+		return err
+	}
+	for _, p := range partitions {
+		switch {
+		case len(p.Conflicts) > 0:
+			return fmt.Errorf("partition %d has %s; to recover the later one, move the segments that tidemark tiered verify "+
+				"-o json lists as earlierHistory out of the bucket", p.Index, defects(p))
+		case !p.Intact() && !r.AllowLoss:
+			return fmt.Errorf("partition %d has %s; restore the objects, or add --allow-loss to recover %s", p.Index, defects(p),
+				extent(p))
+		}
+	}
+	return nil
 }
 
 func (a *Admin) planTopicRecovery(ctx context.Context, plan *RecoveryPlan, found *inventory.Topic) error {
@@ -122,16 +162,12 @@ func (a *Admin) planTopicRecovery(ctx context.Context, plan *RecoveryPlan, found
 	case err != nil:
 		return err
 	case state.Finished:
-		plan.Skipped = append(plan.Skipped, t.Name)
-		return nil
+		return a.planInPlace(ctx, plan, found)
 	case r.Partitions > 0 && r.Partitions < needed || state.Partitions < needed:
 		return fmt.Errorf("the bucket has segments of partition %d, so the topic needs at least %d partitions", needed-1, needed)
 	}
-	for _, p := range t.Partitions {
-		if !p.Intact() && !r.AllowLoss {
-			return fmt.Errorf("partition %d has %s; restore the objects, or add --allow-loss to recover %s", p.Index, defects(p),
-				extent(p))
-		}
+	if err := r.checkPartitions(ctx, t.Partitions); err != nil {
+		return err
 	}
 	if t.PartitionCount, t.ReplicationFactor, t.Resumed = state.Partitions, state.ReplicationFactor, state.Exists; t.Resumed {
 		t.Configs = nil
@@ -142,6 +178,9 @@ func (a *Admin) planTopicRecovery(ctx context.Context, plan *RecoveryPlan, found
 }
 
 func defects(p *inventory.Partition) string {
+	if len(p.Conflicts) > 0 {
+		return fmt.Sprintf("two histories (%v)", p.Conflicts[0])
+	}
 	if len(p.Problems) > 0 {
 		return fmt.Sprintf("an unreadable segment (%s)", p.Problems[0].Error)
 	}

@@ -45,7 +45,10 @@ func (a *Admin) Recover(ctx context.Context, plan *RecoveryPlan, patience time.D
 				"or run tidemark tiered cancel", t.Name, err)
 		}
 	}
-	return nil
+	if len(plan.InPlace) == 0 {
+		return nil
+	}
+	return a.recoverInPlace(ctx, plan, patience, step)
 }
 
 // takeOver writes the marker, and plans again until the bucket has stopped changing.

@@ -2,13 +2,14 @@ package tier
 
 import "tidemark/internal/model"
 
-// Restore requests that a replica of a recovering topic start at the end of its remote segments.
+// Restore requests that a replica of a recovering topic or an offline partition start at the end of its remote segments.
 type Restore struct {
 	TopicID   model.TopicID     `json:"topicId"`
 	Partition int32             `json:"partition"`
 	Start     model.Offset      `json:"start"`
 	End       model.Offset      `json:"end"`
 	LastEpoch model.LeaderEpoch `json:"lastEpoch"`
+	InPlace   *InPlace          `json:"inPlace,omitempty"`
 }
 
 // MaxRestores bounds the replicas of one request.
@@ -16,8 +17,9 @@ const MaxRestores = 32
 
 // RestoreResult is a broker's response to a list of Restore.
 type RestoreResult struct {
-	Store  string   `json:"store"`  // the location of the broker's remote segments; empty without tiered storage
-	Errors []string `json:"errors"` // for each replica; empty after success
+	Store   string   `json:"store"`   // the location of the broker's remote segments; empty without tiered storage
+	Errors  []string `json:"errors"`  // for each replica; empty after success
+	InPlace bool     `json:"inPlace"` // the broker knows Restore.InPlace
 }
 
 // Adopt returns the records for a complete segment that a listing found, and that the metadata has not finished.

@@ -76,6 +76,11 @@ func (o *options) run(ctx context.Context, env command.Env, cl *kgo.Client) erro
 	if n := len(p.Elections); n > 0 {
 		run.Done = "Elected a leader for " + output.Count(n, "partition") + "."
 		if o.unclean {
+			var topics []string
+			for _, e := range p.Elections {
+				topics = append(topics, e.Topic)
+			}
+			warnOfTieredTopics(ctx, env, ops.NewAdmin(cl), topics)
 			run.Done += " If fewer replicas than min.insync.replicas are left, lower it with tidemark topics alter: " +
 				"until then acks=all writes fail and the newest records are not visible."
 			run.Question = "Run the unclean election and accept the possible loss of records?"

@@ -77,6 +77,11 @@ func planRecreation(ctx context.Context, env command.Env, admin *ops.Admin, req 
 			Print: change.Line("No offline partition has a replica on these brokers.")}, nil
 	}
 	env.Warn(recreationWarnings(plan)...)
+	var topics []string
+	for _, p := range plan.Recreate {
+		topics = append(topics, p.Topic)
+	}
+	warnOfTieredTopics(ctx, env, admin, topics)
 	count := output.Count(len(plan.Recreate), "partition")
 	return change.Plan{JSON: plan,
 		Print:    func(w io.Writer) error { return printRecreation(w, plan) },

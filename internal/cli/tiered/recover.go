@@ -31,6 +31,9 @@ expire segments. Records that were not uploaded are lost, and transactions that
 are open at the last uploaded offset are aborted. The bucket has no topic
 configs, so recovered topics never expire unless --config sets a retention.
 
+In the bucket's own cluster, the command recovers the offline partitions whose
+replicas have lost their disks. To test a recovery, run tidemark tiered drill.
+
 If the command is interrupted, run it again. To start over with other options,
 run tidemark tiered cancel first.
 
@@ -42,7 +45,7 @@ func newRecover(env command.Env) *cobra.Command {
 	var r ops.TieredRecovery
 	var configs []string
 	patience := flags.Duration(2 * time.Minute)
-	c := &cobra.Command{Use: "recover LOCATION", Short: "Restore topics from a bucket into a new cluster", Args: locationArg,
+	c := &cobra.Command{Use: "recover LOCATION", Short: "Recover topics or offline partitions from a bucket", Args: locationArg,
 		Long: recoverHelp + objstore.LocationHelp, Example: "  tidemark tiered recover /mnt/tier --dry-run"}
 	f.Add(c)
 	ch.Add(c)
@@ -50,7 +53,7 @@ func newRecover(env command.Env) *cobra.Command {
 	c.Flags().Int32Var(&r.Partitions, "partitions", 0, "partition count (default: up to the last one in the bucket)")
 	c.Flags().Int16Var(&r.ReplicationFactor, "replication-factor", 0, "replicas per partition (default: 3, or the broker count)")
 	c.Flags().StringArrayVar(&configs, "config", nil, "topic config as `KEY=VALUE`; repeatable")
-	c.Flags().BoolVar(&r.AllowLoss, "allow-loss", false, "skip unreadable segments, and start after the last gap")
+	c.Flags().BoolVar(&r.AllowLoss, "allow-loss", false, "skip unreadable segments and stopped replicas, and start after the last gap")
 	c.Flags().Var(&patience, "step-timeout", "how long each step waits for the brokers")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		for name, n := range map[string]int{"partitions": int(r.Partitions), "replication-factor": int(r.ReplicationFactor)} {
@@ -79,10 +82,21 @@ func newRecover(env command.Env) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return ch.Run(ctx, env, f.Output, recoveryChange(env, plan, r.Partitions == 0, func() error {
+				for _, p := range plan.Offline {
+					env.Warnf("cannot recover %s: %s", p.ID(), p.Reason)
+				}
+				err = ch.Run(ctx, env, f.Output, recoveryChange(env, plan, r.Partitions == 0, func() error {
 					return admin.Recover(ctx, plan, time.Duration(patience),
 						func(step string) { fmt.Fprintln(env.Err, legible.Line(step)) })
 				}))
+				if err == nil && !ch.DryRun && len(plan.MaySkip) > 0 {
+					env.Warnf("these groups have members and were not rewound, so they may skip new records: %s; stop them, and run "+
+						"tidemark groups reset-offsets", strings.Join(plan.MaySkip, ", "))
+				}
+				if err == nil && len(plan.Offline) > 0 {
+					return fmt.Errorf("cannot recover %s; see the warnings", output.Count(len(plan.Offline), "offline partition"))
+				}
+				return err
 			})
 		})
 	}
@@ -92,29 +106,87 @@ func newRecover(env command.Env) *cobra.Command {
 func recoveryChange(env command.Env, plan *ops.RecoveryPlan, guessedPartitions bool, apply func() error) change.Plan {
 	c := change.Plan{JSON: plan, Apply: apply, Print: func(w io.Writer) error { return printPlan(w, plan) }}
 	count := output.Count(len(plan.Topics), "topic")
+	if partitions := output.Count(len(plan.InPlace), "offline partition"); len(plan.Topics) == 0 && len(plan.InPlace) > 0 {
+		count = partitions
+	} else if len(plan.InPlace) > 0 {
+		count += " and " + partitions
+	}
 	switch {
 	case plan.Owner == "":
 		c.Question = "Is the cluster that wrote these segments permanently stopped? Take over the bucket and recover " + count + "?"
 		env.Warn("the bucket has no cluster marker, so Apache Kafka wrote it; Kafka ignores the marker and must never run with it again")
 	case plan.Owner != plan.ClusterID:
 		c.Question = "Is cluster " + plan.Owner + " permanently stopped? Take over its bucket and recover " + count + "?"
+	case len(plan.InPlace) > 0:
+		c.Question = "Are the replicas' disks permanently lost? Recover " + count + "?"
 	case len(plan.Topics) > 0:
 		c.Question = "Recover " + count + "?"
 	}
-	if len(plan.Topics) == 0 {
-		c.Done = "Nothing to recover."
+	if len(plan.Topics)+len(plan.InPlace) == 0 {
+		if len(plan.Offline) == 0 {
+			c.Done = "Nothing to recover."
+		}
 		return c
 	}
+	warnOfUnprovenJoins(env, plannedTopics(plan))
 	if age := time.Since(lastUpload(plan)); age < 10*time.Minute && plan.Owner != plan.ClusterID {
 		env.Warn(fmt.Sprintf("a segment was uploaded %v ago; the old cluster may still be running", age.Round(time.Second)))
 	}
 	env.Warn("records that were deleted after a partition's last upload are restored if their segment remains; delete them again")
+	if len(plan.InPlace) > 0 {
+		env.Warn("applications do not write lost records again; if they derive them from other topics, rewind their groups " +
+			"with tidemark groups reset-offsets")
+	}
+	c.Done = "Recovered " + count + "."
+	if len(plan.Topics) == 0 {
+		return c
+	}
 	if guessedPartitions {
 		env.Warn("the bucket shows only partitions that uploaded a segment; if a topic had more, set --partitions, " +
 			"or its keys map to other partitions")
 	}
-	c.Done = "Recovered " + count + ". The bucket has no consumer group offsets; set them with tidemark groups reset-offsets."
+	c.Done += " The bucket has no consumer group offsets, configs or ACLs; before you start the clients, run " +
+		"tidemark backup restore, or set the offsets with tidemark groups reset-offsets."
 	return c
+}
+
+func warnOfUnprovenJoins(env command.Env, topics []*inventory.Topic) {
+	joins := 0
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			joins += p.UnprovenJoins
+		}
+	}
+	if joins > 0 {
+		env.Warnf("%s of segments that do not overlap; this matters only if the cluster was ever restored from a copy of its disks",
+			output.Count(joins, "unproven join"))
+	}
+}
+
+func plannedTopics(plan *ops.RecoveryPlan) (topics []*inventory.Topic) {
+	for _, t := range plan.Topics {
+		topics = append(topics, t.Topic)
+	}
+	for _, p := range plan.InPlace {
+		topics = append(topics, p.AsTopic())
+	}
+	return topics
+}
+
+func inPlaceSteps(plan *ops.RecoveryPlan) (lines []string) {
+	for _, p := range plan.InPlace {
+		lines = append(lines, fmt.Sprintf("Recover %s in place. Any records from offset %d on were not uploaded, and are lost.", p.ID(), p.End))
+	}
+	if len(plan.InPlace) > 0 {
+		lines = append(lines, "Rewind any share group that is beyond the recovered end.")
+	}
+	for _, id := range plan.Rewound {
+		lines = append(lines, "Rewind group "+id+" to the recovered end.")
+	}
+	for _, id := range plan.MaySkip {
+		lines = append(lines, "Group "+id+" is beyond the recovered end and has members. Stop them first, or it may skip new records.")
+	}
+	return lines
 }
 
 func lastUpload(plan *ops.RecoveryPlan) time.Time {
@@ -130,10 +202,8 @@ func lastUpload(plan *ops.RecoveryPlan) time.Time {
 func printPlan(w io.Writer, plan *ops.RecoveryPlan) error {
 	fmt.Fprintf(w, "Location:     %s\nFrom cluster: %s\nTo cluster:   %s\n\n", legible.Line(plan.Location),
 		legible.Line(output.OrDash(plan.Owner)), legible.Line(plan.ClusterID))
-	var topics []*inventory.Topic
-	var lines []string
+	topics, lines := plannedTopics(plan), inPlaceSteps(plan)
 	for _, t := range plan.Topics {
-		topics = append(topics, t.Topic)
 		line := fmt.Sprintf("Create %s with %s, replication factor %d", t.Name, output.Count(int(t.PartitionCount), "partition"),
 			t.ReplicationFactor)
 		for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
@@ -143,6 +213,8 @@ func printPlan(w io.Writer, plan *ops.RecoveryPlan) error {
 			line = "Resume the recovery of " + t.Name + ", with the partitions and configs of the first attempt"
 		}
 		lines = append(lines, line+".")
+	}
+	for _, t := range topics {
 		for _, p := range t.Partitions {
 			for _, txn := range p.OpenTransactions {
 				lines = append(lines, fmt.Sprintf("Abort the transaction of producer %d in %s from offset %d.", txn.ProducerID, p.ID(),

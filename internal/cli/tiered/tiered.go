@@ -24,7 +24,7 @@ import (
 // New returns the tiered command.
 func New(env command.Env) *cobra.Command {
 	c := &cobra.Command{Use: "tiered", Short: "Inspect tiered storage and recover topics from it"}
-	c.AddCommand(newList(env), newVerify(env), newRecover(env), newCancel(env))
+	c.AddCommand(newList(env), newVerify(env), newDrill(env), newRecover(env), newCancel(env))
 	return c
 }
 
@@ -173,6 +173,9 @@ func notes(p *inventory.Partition) string {
 	}
 	for _, r := range p.Diverged {
 		all = append(all, fmt.Sprintf("an unclean election discarded %v", r))
+	}
+	for _, c := range p.Conflicts {
+		all = append(all, fmt.Sprintf("two histories differ at offset %d", c.Offset))
 	}
 	count := func(n int, what string) {
 		if n > 0 {

@@ -35,6 +35,9 @@ func (p *Partition) Close(ctx context.Context, b layout.Bucket, own model.Produc
 	if len(takeover.Markers) == 0 {
 		return nil
 	}
+	if headroom < 1 {
+		return fmt.Errorf("%s has no unused leader epoch for its abort markers; recover into a new cluster", p.id)
+	}
 	log := slices.Concat(takeover.Markers...)
 	sum := sha256.Sum256(fmt.Appendf(last.ID[:], "closed below producer ID %d", own)) // invariant 3
 	s := tier.Segment{ID: model.UUID(sum[:16]), Start: p.End, End: p.End + model.Offset(len(takeover.Markers)),

@@ -10,4 +10,5 @@
 //  2. [Start, End) has no gap. Segments before a gap are not in Recoverable, so the new cluster never expires them.
 //  3. The same objects give the same result, and the closing segment has a derived ID, so a recovery can be repeated.
 //  4. A store that fails is an error. Only invalid content is a Problem.
+//  5. Equal leader epochs do not prove equal records. Segments that overlap are compared before they are joined.
 package inventory

@@ -39,9 +39,15 @@ type Partition struct {
 	Problems  []Problem `json:"problems"`
 	// OpenTransactions were undecided at End.
 	OpenTransactions []Transaction `json:"openTransactions"`
+	// Conflicts and UnprovenJoins are set by CompareOverlaps. An unproven join has no overlap, and rests on leader epochs alone.
+	Conflicts     []Conflict `json:"conflicts,omitempty"`
+	UnprovenJoins int        `json:"unprovenJoins,omitempty"`
+	// EarlierHistory lists the segments to remove so that the later history of the first conflict remains.
+	EarlierHistory []string `json:"earlierHistory,omitempty"`
 
 	id        tier.Partition
 	manifests []*layout.Manifest // by epoch and end; the last defines the history
+	pieces    []piece
 	last      commitlog.RemoteState
 	producers []producer.State
 }
@@ -56,7 +62,7 @@ type Transaction struct {
 func (p *Partition) ID() tier.Partition { return p.id }
 
 // Intact reports whether a recovery restores every record that was uploaded and has not expired.
-func (p *Partition) Intact() bool { return len(p.Gaps)+len(p.Problems) == 0 }
+func (p *Partition) Intact() bool { return len(p.Gaps)+len(p.Problems)+len(p.Conflicts) == 0 }
 
 // HighestProducerID is that of the producers that were active at End with an allocated ID, or NoProducerID.
 func (p *Partition) HighestProducerID() model.ProducerID {
@@ -79,13 +85,20 @@ func (p *Partition) Recoverable() (segments []tier.Segment) {
 	return segments
 }
 
+// Exclude leaves out segments, by ID.
+func (p *Partition) Exclude(ctx context.Context, b layout.Bucket, segments map[model.UUID]bool) error {
+	p.manifests = slices.DeleteFunc(p.manifests, func(m *layout.Manifest) bool { return segments[m.Segment.ID] })
+	return retry(ctx, func() error { return p.resolve(ctx, b) })
+}
+
 // resolve chooses the history (invariant 1). One leader writes each epoch, and a later leader's log supersedes an earlier one's.
 func (p *Partition) resolve(ctx context.Context, b layout.Bucket) error {
 	slices.SortStableFunc(p.manifests, func(a, b *layout.Manifest) int {
 		return cmp.Or(cmp.Compare(a.Segment.LastEpoch(), b.Segment.LastEpoch()), cmp.Compare(a.Segment.End, b.Segment.End))
 	})
 	*p = Partition{id: p.id, Index: p.Index, Abandoned: p.Abandoned, Problems: p.Problems, manifests: p.manifests,
-		LastEpoch: model.NoLeaderEpoch, Gaps: []Range{}, Diverged: []Range{}, OpenTransactions: []Transaction{}}
+		UnprovenJoins: p.UnprovenJoins,
+		LastEpoch:     model.NoLeaderEpoch, Gaps: []Range{}, Diverged: []Range{}, OpenTransactions: []Transaction{}}
 	for n := len(p.manifests); n > 0; n-- {
 		state, table, err := readState(ctx, b, p.manifests[n-1])
 		if err == nil {
@@ -141,6 +154,7 @@ func (p *Partition) follow() {
 		p.Segments, p.Bytes, p.LastUpload = p.Segments+1, p.Bytes+int64(s.Size), max(p.LastUpload, s.EventTime)
 		from := max(s.Start, log.Start)
 		agreed := max(lineage.AgreedEnd(s), from)
+		p.pieces = append(p.pieces, piece{Range{from, agreed}, m})
 		held, diverged = append(held, Range{from, agreed}), append(diverged, Range{agreed, s.End})
 	}
 	held, p.Diverged = merge(held), merge(diverged)

@@ -41,7 +41,10 @@ func (inv *Inventory) Verify(ctx context.Context, b layout.Bucket, workers int, 
 			return invalid[i] != nil
 		})
 	}
-	return forEach(ctx, len(partitions), parallel, func(i int) error { return partitions[i].resolve(ctx, b) })
+	if err := forEach(ctx, len(partitions), parallel, func(i int) error { return partitions[i].resolve(ctx, b) }); err != nil {
+		return err
+	}
+	return CompareOverlaps(ctx, b, partitions)
 }
 
 func verifySegment(ctx context.Context, b layout.Bucket, m *layout.Manifest) error {

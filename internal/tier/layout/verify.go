@@ -93,6 +93,11 @@ func (b Bucket) Log(ctx context.Context, m *Manifest) io.Reader {
 	return &logReader{ctx: ctx, b: b, m: m}
 }
 
+// LogFromChunk is Log from the start of chunk i.
+func (b Bucket) LogFromChunk(ctx context.Context, m *Manifest, i int) io.Reader {
+	return &logReader{ctx: ctx, b: b, m: m, next: min(i, m.Chunks())}
+}
+
 type logReader struct {
 	ctx  context.Context
 	b    Bucket

@@ -1,0 +1,185 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/model"
+	"tidemark/internal/tier"
+	"tidemark/internal/tier/inventory"
+)
+
+// A partition whose replicas have lost their disks is recovered in its own cluster. It stays offline until the last
+// step, and each step can be repeated.
+//
+//  1. Upload the abort markers of open transactions, in the current leader epoch, which has no leader.
+//  2. List the segments in the metadata topic, which may have been on the same disk.
+//  3. Start every running replica at the end of the last segment, so that any of them can be elected.
+//  4. Lower the offsets of consumer groups beyond that end.
+//  5. Elect a leader.
+//
+// Share groups are lowered afterwards, because their positions cannot be read without a leader.
+
+// OfflinePartition is a partition without a leader, of a topic that the cluster still has.
+type OfflinePartition struct {
+	Topic string `json:"topic"`
+	*inventory.Partition
+	Brokers []int32 `json:"brokers"`          // the running replicas
+	Reason  string  `json:"reason,omitempty"` // why it is not recovered
+
+	epoch model.LeaderEpoch
+}
+
+func (p *OfflinePartition) name() model.TopicPartition {
+	return model.TopicPartition{Topic: p.Topic, Partition: p.Index}
+}
+
+// AsTopic returns the partition as the only one of its topic.
+func (p *OfflinePartition) AsTopic() *inventory.Topic {
+	return &inventory.Topic{Name: p.Topic, ID: p.ID().TopicID, Partitions: []*inventory.Partition{p.Partition}}
+}
+
+// planInPlace adds a topic's offline partitions to InPlace or Offline, or the topic to Skipped if it has none.
+func (a *Admin) planInPlace(ctx context.Context, plan *RecoveryPlan, t *inventory.Topic) error {
+	detail, err := a.Topic(ctx, t.Name)
+	if err != nil {
+		return err
+	}
+	live, err := a.liveBrokers(ctx)
+	if err != nil {
+		return err
+	}
+	online := true
+	for _, stored := range t.Partitions {
+		state, exists := detail.Partitions[stored.Index]
+		if !exists || state.Leader >= 0 {
+			continue
+		}
+		online = false
+		p := &OfflinePartition{Topic: t.Name, Partition: stored, epoch: model.LeaderEpoch(state.LeaderEpoch),
+			Brokers: slices.DeleteFunc(slices.Clone(state.Replicas), func(id int32) bool { return !slices.Contains(live, id) })}
+		if err := a.checkInPlace(ctx, plan, p); err != nil {
+			p.Reason, plan.Offline = err.Error(), append(plan.Offline, p)
+		} else {
+			plan.InPlace = append(plan.InPlace, p)
+		}
+	}
+	if online {
+		plan.Skipped = append(plan.Skipped, t.Name)
+	}
+	return nil
+}
+
+func (a *Admin) checkInPlace(ctx context.Context, plan *RecoveryPlan, p *OfflinePartition) error {
+	if len(p.Brokers) == 0 {
+		return errors.New("none of its replicas is running; start their brokers, with an empty disk if the old one is lost")
+	}
+	known, err := a.segmentStates(ctx, p.AsTopic())
+	if err != nil {
+		return fmt.Errorf("%w; if its replicas are lost too, first run tidemark elect --unclean --topic %s", err, tier.MetadataTopic)
+	}
+	// The last leader may have begun to expire segments.
+	if err := p.Exclude(ctx, plan.request.Bucket, known.deleting); err != nil {
+		return err
+	}
+	if err := plan.request.checkPartitions(ctx, []*inventory.Partition{p.Partition}); err != nil {
+		return err
+	}
+	if p.End == 0 {
+		return errors.New("the bucket has no complete segment of it")
+	}
+	return a.startReplicas(ctx, plan, p, true)
+}
+
+// startReplicas has the brokers decide whether their replicas may start from the bucket.
+func (a *Admin) startReplicas(ctx context.Context, plan *RecoveryPlan, p *OfflinePartition, validateOnly bool) error {
+	r := tier.Restore{TopicID: p.ID().TopicID, Partition: p.Index, Start: p.Start, End: p.End, LastEpoch: p.LastEpoch,
+		InPlace: &tier.InPlace{LeaderEpoch: p.epoch, AllowLoss: plan.request.AllowLoss, ValidateOnly: validateOnly}}
+	for _, id := range p.Brokers {
+		result, err := a.restoreReplicas(ctx, id, []tier.Restore{r})
+		switch {
+		case err != nil:
+			return err
+		case !result.InPlace:
+			return fmt.Errorf("broker %d runs an older release, which cannot recover a partition in place; upgrade it", id)
+		case result.Errors[0] != "":
+			return fmt.Errorf("broker %d: %s", id, result.Errors[0])
+		}
+	}
+	return nil
+}
+
+// capGroups lowers the offsets of consumer groups or share groups beyond the recovered ends, and notes the groups in the plan.
+func (a *Admin) capGroups(ctx context.Context, plan *RecoveryPlan, kind string, dryRun bool) error {
+	ends := Offsets{}
+	for _, p := range plan.InPlace {
+		ends[p.name()] = int64(p.End)
+	}
+	groups, err := a.GroupListing(ctx)
+	if err != nil {
+		return err
+	}
+	groups = slices.DeleteFunc(groups, func(g GroupSummary) bool { return (g.Type == ShareType) != (kind == ShareType) })
+	capped, active, err := a.capListed(ctx, groups, ends, dryRun)
+	plan.Rewound, plan.MaySkip = append(plan.Rewound, capped...), append(plan.MaySkip, active...)
+	return err
+}
+
+func (a *Admin) recoverInPlace(ctx context.Context, plan *RecoveryPlan, patience time.Duration, step func(string)) error {
+	if _, err := plan.requireOwnership(ctx); err != nil {
+		return err
+	}
+	var names []model.TopicPartition
+	for _, p := range plan.InPlace {
+		step(p.name().String() + ": restoring the replicas")
+		if err := a.restoreInPlace(ctx, plan, p, patience); err != nil {
+			return fmt.Errorf("the recovery of %v is incomplete: %w; run the command again to resume", p.name(), err)
+		}
+		names = append(names, p.name())
+	}
+	step("lowering group offsets")
+	plan.Rewound, plan.MaySkip = nil, nil
+	capErr := a.capGroups(ctx, plan, ConsumerType, false)
+	step("electing leaders")
+	if err := persist(ctx, patience, func() error { return a.electRestored(ctx, names) }); err != nil {
+		return fmt.Errorf("the recovery is incomplete: %w; run the command again to resume", err)
+	}
+	capErr = errors.Join(capErr, a.capGroups(ctx, plan, ShareType, false))
+	if capErr != nil {
+		return fmt.Errorf("the partitions are recovered, but groups beyond their ends may skip new records; "+
+			"lower their offsets with tidemark groups reset-offsets: %w", capErr)
+	}
+	return nil
+}
+
+func (a *Admin) restoreInPlace(ctx context.Context, plan *RecoveryPlan, p *OfflinePartition, patience time.Duration) error {
+	if err := a.startReplicas(ctx, plan, p, true); err != nil { // a disk may have returned since the plan was made
+		return err
+	}
+	if err := p.Close(ctx, plan.request.Bucket, 0, p.epoch-p.LastEpoch, time.Now().UnixMilli()); err != nil {
+		return err
+	}
+	if err := persist(ctx, patience, func() error { return a.listSegments(ctx, p.AsTopic(), patience) }); err != nil {
+		return err
+	}
+	return persist(ctx, patience, func() error { return a.startReplicas(ctx, plan, p, false) })
+}
+
+func (a *Admin) electRestored(ctx context.Context, names []model.TopicPartition) error {
+	outcomes, err := a.ElectLeaders(ctx, true, names)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := outcomes[name]; err != nil && !errors.Is(err, kerr.ElectionNotNeeded) {
+			return fmt.Errorf("electing a leader of %v: %w", name, err)
+		}
+	}
+	_, err = a.listOffsets(ctx, names, latestTimestamp) // succeeds once the leaders serve clients
+	return err
+}
