@@ -57,6 +57,9 @@ func (w *target) inspect(ctx context.Context, r *reader) error {
 	if err != nil {
 		return err
 	}
+	if w.recovered != nil {
+		start = w.base
+	}
 	end, err := w.offset(ctx, highWatermark)
 	if w.base = end; err != nil || start == end {
 		return err
@@ -87,13 +90,16 @@ func (w *target) inspect(ctx context.Context, r *reader) error {
 
 // verify reads back what this process wrote. It compares records only if the batches are not those that were sent.
 func (w *target) verify(ctx context.Context, r *reader) error {
+	if w.untouched() {
+		return nil
+	}
 	from, to := w.base+w.present, w.base+w.records
 	end, err := w.offset(ctx, highWatermark)
 	switch {
 	case err != nil:
 		return err
 	case end > to:
-		return fmt.Errorf("%w from offset %d; stop the topic's producers, delete it and restore again", errOtherRecords, to)
+		return fmt.Errorf("%w from offset %d; %s", errOtherRecords, to, w.remedy())
 	case end < to:
 		return fmt.Errorf("the log ends at offset %d instead of %d", end, to)
 	}

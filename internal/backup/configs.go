@@ -18,6 +18,8 @@ const (
 	maxDecompressed = "max.decompressed.message.bytes"
 	maxMessageBytes = "max.message.bytes"
 	minISR          = "min.insync.replicas"
+	localRetention  = "local.retention.ms"
+	remoteStorage   = "remote.storage.enable"
 	retentionBytes  = "retention.bytes"
 	retentionMs     = "retention.ms"
 	segmentBytes    = "segment.bytes"

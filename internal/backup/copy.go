@@ -41,6 +41,9 @@ func (c *copier) copy(ctx context.Context, r *reader) error {
 	}
 	err := c.dropExpired(ctx, r)
 	if err == nil {
+		err = c.compareOverlap(ctx, r)
+	}
+	if err == nil {
 		_ = c.run.load.Meter.advance(ctx, c.state.End-c.start, 0)
 		err = c.extend(ctx, r)
 	}
@@ -50,8 +53,8 @@ func (c *copier) copy(ctx context.Context, r *reader) error {
 		case errors.As(err, &expired):
 			c.run.warnf("%v: %v during the backup", c, err)
 			c.start, c.end = expired.start, max(c.end, expired.start)
-		case errors.Is(err, errDiverged):
-			if !c.compacted() {
+		case errors.Is(err, errDiverged), errors.Is(err, errDiffers):
+			if !c.compacted() || errors.Is(err, errDiffers) {
 				c.run.warnf("%v: the log no longer matches what was backed up before, as after an unclean leader election; "+
 					"it was copied again", c)
 			}
@@ -88,6 +91,18 @@ func (c *copier) dropExpired(ctx context.Context, r *reader) error {
 	p, err := r.read(ctx, c.origin(), s.Chunks[0])
 	if err == nil {
 		s.Chunks[0], err = s.Chunks[0].narrow(p, c.start, s.Chunks[0].To)
+	}
+	return err
+}
+
+// compareOverlap compares the last records that would be reused with the log (invariant 4).
+func (c *copier) compareOverlap(ctx context.Context, r *reader) error {
+	overlap, err := r.sample(ctx, c.origin(), c.state.Chunks, c.start, c.state.End)
+	if err == nil {
+		err = c.checkSample(ctx, overlap, c.run.load, c.compacted())
+	}
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return errDiverged
 	}
 	return err
 }

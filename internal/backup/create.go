@@ -12,13 +12,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/feature"
+	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/objstore"
 	"tidemark/internal/ops"
 )
 
 // Skip names what a backup or a restore leaves out.
-type Skip struct{ Groups, ACLs, Quotas bool }
+type Skip struct {
+	Groups bool `json:"groups"`
+	ACLs   bool `json:"acls"`
+	Quotas bool `json:"quotas"`
+}
 
 // CreateOptions select what a backup holds.
 type CreateOptions struct {
@@ -30,7 +36,8 @@ type CreateOptions struct {
 	TransactionWait time.Duration
 	Load
 
-	chunkBytes int // for tests
+	chunkBytes int           // for tests
+	leaderWait time.Duration // for tests
 }
 
 // Created is the result of Create.
@@ -55,6 +62,7 @@ type run struct {
 	load       Load
 	chunkBytes int
 	inventory  inventory
+	leaderWait leaderWait
 
 	// mu guards the Partitions and Warnings of the manifest while copiers run.
 	mu struct {
@@ -65,11 +73,14 @@ type run struct {
 	manifest *Manifest
 }
 
-// Create takes a backup. It continues the latest backup or checkpoint of each topic.
+// Create takes a backup. It continues the latest backup or checkpoint of each topic. Partitions that cannot be read
+// are no error: the result is then Partial, and lists them in Missing.
 func Create(ctx context.Context, cl *kgo.Client, l Location, o CreateOptions) (Created, error) {
 	r := &run{cl: cl, admin: ops.NewAdmin(cl), location: l, load: o.Load, chunkBytes: cmp.Or(o.chunkBytes, chunkBytes),
 		manifest: &Manifest{Started: time.Now().UTC().Truncate(time.Millisecond)}}
 	m := r.manifest
+	m.Scope = &Scope{Cluster: len(o.Topics) == 0, Skip: o.Skip}
+	r.leaderWait.limit = cmp.Or(o.leaderWait, stallTimeout)
 	if err := r.describeTopics(ctx, o.Topics); err != nil {
 		return Created{}, err
 	}
@@ -89,6 +100,8 @@ func Create(ctx context.Context, cl *kgo.Client, l Location, o CreateOptions) (C
 	}
 	var result Created
 	var total int64
+	var emptied []string
+	copiers = slices.DeleteFunc(copiers, (*copier).failed)
 	for _, c := range copiers {
 		total, result.NewOffsets = total+c.end-c.start, result.NewOffsets+max(0, c.end-max(c.start, c.state.End))
 	}
@@ -97,8 +110,11 @@ func Create(ctx context.Context, cl *kgo.Client, l Location, o CreateOptions) (C
 		if err := r.copyAll(ctx, copiers); err != nil {
 			return Created{}, err
 		}
+		if emptied, err = r.finish(ctx); err != nil {
+			return Created{}, fmt.Errorf("writing the manifest of backup %s; run the command again to resume: %w", m.ID, err)
+		}
 	}
-	for _, c := range copiers {
+	for _, c := range slices.DeleteFunc(copiers, (*copier).failed) {
 		for _, k := range c.state.Chunks {
 			if strings.HasPrefix(k.Key, chunkDir+m.ID) {
 				result.CopiedBytes += k.Size
@@ -106,6 +122,7 @@ func Create(ctx context.Context, cl *kgo.Client, l Location, o CreateOptions) (C
 		}
 	}
 	result.Summary = m.summary()
+	result.Warnings = slices.Concat(emptied, result.Warnings)
 	return result, nil
 }
 
@@ -115,10 +132,7 @@ func (r *run) copyAll(ctx context.Context, copiers []*copier) error {
 		return err
 	}
 	err := each(ctx, r.location, r.load, copiers, func(ctx context.Context, buffers *reader, c *copier) error {
-		if err := c.copy(ctx, buffers); err != nil {
-			return fmt.Errorf("copying %v: %w", c, err)
-		}
-		return nil
+		return c.settle(ctx, "copying", c.copy(ctx, buffers))
 	})
 	if err != nil {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
@@ -126,13 +140,55 @@ func (r *run) copyAll(ctx context.Context, copiers []*copier) error {
 		_ = r.checkpoint(last) // without it, the next run resumes from the previous checkpoint
 		return fmt.Errorf("backup %s is incomplete; run the command again to resume: %w", m.ID, err)
 	}
-	slices.Sort(m.Warnings)
-	m.Complete = true
-	if err := r.location.save(ctx, m); err != nil {
-		return fmt.Errorf("writing the manifest of backup %s; run the command again to resume: %w", m.ID, err)
-	}
-	_ = r.location.Store.Delete(ctx, entry{id: m.ID}.key()) // a checkpoint next to its manifest is ignored
 	return nil
+}
+
+// settle records a partition's failure, so that the others continue. It returns the errors that end the whole run.
+func (c *copier) settle(ctx context.Context, action string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil || errors.As(err, new(*objstore.Error)) {
+		return fmt.Errorf("%s %v: %w", action, c, err)
+	}
+	c.run.mu.Lock()
+	defer c.run.mu.Unlock()
+	c.source.Partitions[c.index].Error = err.Error()
+	return nil
+}
+
+// failed must not be called while copiers run.
+func (c *copier) failed() bool { return c.source.Partitions[c.index].failed() }
+
+// finish saves the run as complete or partial. It returns the warnings about emptied partitions, which are not stored
+// because a prune can outdate them.
+func (r *run) finish(ctx context.Context) (emptied []string, err error) {
+	m := r.manifest
+	if emptied, err = r.location.findEmptied(ctx, m); err != nil {
+		return nil, err
+	}
+	inv, err := r.location.inventory(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range m.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if err := inv.usable(p.Chunks); err != nil && !p.failed() { // the run was paused for longer than a prune's grace
+				p.Error = reason(err)
+			}
+			m.Partial = m.Partial || p.failed()
+		}
+	}
+	slices.Sort(m.Warnings)
+	m.Complete = !m.Partial
+	if err := r.location.save(ctx, m); err != nil {
+		return nil, err
+	}
+	if m.Complete {
+		_ = r.location.Store.Delete(ctx, entry{id: m.ID}.key()) // a checkpoint next to its manifest is ignored
+	}
+	return emptied, nil
 }
 
 func (r *run) describeTopics(ctx context.Context, names []string) error {
@@ -182,6 +238,9 @@ func (r *run) newTopic(state ops.TopicState, configs []ops.ConfigEntry) Topic {
 		t.ReplicationFactor = min(cmp.Or(t.ReplicationFactor, int16(len(p.Replicas))), int16(len(p.Replicas)))
 	}
 	for _, c := range configs {
+		if _, state := feature.LookupState(metadata.TopicResource, c.Name); state { // of the source cluster
+			continue
+		}
 		switch own := ops.TopicConfigs(t.Name).Owns(c); {
 		case own && c.Value == nil:
 			r.warnf("topic %s: the broker hides the value of %s, so it is not in the backup", t.Name, c.Name)
@@ -225,7 +284,9 @@ func (r *run) findBases(ctx context.Context, o CreateOptions) error {
 			if t != nil && t.ID != old.ID {
 				r.warnf("topic %s was recreated; its earlier records are only in backups up to %s", t.Name, base.ID)
 			} else if t != nil && !o.Full {
-				copy(t.Partitions, old.Partitions)
+				for i := range min(len(t.Partitions), len(old.Partitions)) {
+					t.Partitions[i].setRecords(old.Partitions[i])
+				}
 			}
 		}
 		if len(wanted) == 0 || o.Full {
@@ -247,16 +308,13 @@ func (r *run) findEnds(ctx context.Context, wait time.Duration) (copiers []*copi
 	for i := range r.manifest.Topics {
 		t := &r.manifest.Topics[i]
 		for j, p := range t.Partitions {
-			copiers = append(copiers, &copier{partition: partition{cl: r.cl, topic: t.Name, id: t.ID, index: int32(j)},
-				run: r, source: t, state: p})
+			copiers = append(copiers, &copier{partition: partition{cl: r.cl, topic: t.Name, id: t.ID, index: int32(j),
+				leaderWait: &r.leaderWait}, run: r, source: t, state: p})
 		}
 	}
 	deadline := time.Now().Add(wait)
 	return copiers, each(ctx, r.location, requests, copiers, func(ctx context.Context, _ *reader, c *copier) error {
-		if err := c.findEnd(ctx, deadline); err != nil {
-			return fmt.Errorf("listing the offsets of %v: %w", c, err)
-		}
-		return nil
+		return c.settle(ctx, "listing the offsets of", c.findEnd(ctx, deadline))
 	})
 }
 
@@ -277,6 +335,7 @@ func (c *copier) findEnd(ctx context.Context, deadline time.Time) error {
 		c.start, err = c.offset(ctx, logStart)
 	}
 	c.end = max(c.start, c.end)
+	c.source.Partitions[c.index].Acknowledged = acknowledged
 	return err
 }
 
@@ -295,11 +354,14 @@ func (r *run) nextKey() string {
 	return fmt.Sprintf("%s%s/%08d.chunk", chunkDir, r.manifest.ID, r.mu.chunks)
 }
 
+func (p *Partition) setRecords(from Partition) {
+	p.Start, p.End, p.Last, p.Chunks = from.Start, from.End, from.Last, from.Chunks
+}
+
 // record notes that a partition's chunks are stored.
 func (r *run) record(ctx context.Context, p *Partition, stored Partition) error {
 	r.mu.Lock()
-	stored.Groups = p.Groups
-	*p = stored
+	p.setRecords(stored)
 	due := time.Now().After(r.mu.checkpointDue)
 	if due {
 		r.mu.checkpointDue = time.Now().Add(2 * stallTimeout) // one writer at a time

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,15 +37,9 @@ func fetchOffsets(ctx context.Context, admin *ops.Admin, group string) (commits 
 	return commits, err
 }
 
-// readGroups replaces the group offsets in the manifest.
+// readGroups adds the offsets and configs of groups to the manifest.
 func (r *run) readGroups(ctx context.Context, o CreateOptions) error {
-	topics := map[string][]Partition{}
-	for _, t := range r.manifest.Topics {
-		topics[t.Name] = t.Partitions
-		for i := range t.Partitions {
-			t.Partitions[i].Groups = nil
-		}
-	}
+	topics := r.manifest.topicsByName()
 	if o.Skip.Groups {
 		r.warnf("group offsets were skipped")
 		return nil
@@ -56,21 +49,25 @@ func (r *run) readGroups(ctx context.Context, o CreateOptions) error {
 	if err != nil {
 		return err
 	}
-	return each(ctx, r.location, requests, groups.Groups(), func(ctx context.Context, _ *reader, id string) error {
+	err = each(ctx, r.location, requests, groups.Groups(), func(ctx context.Context, _ *reader, id string) error {
 		if groups[id].ProtocolType == "share" {
-			r.warnf("the state of share group %s is not in the backup", id)
+			r.readShareGroup(ctx, id, topics)
 			return nil
 		}
 		offsets, err := fetchOffsets(ctx, r.admin, id)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for tp, c := range offsets {
-			if ps := topics[tp.Topic]; tp.Partition >= 0 && int(tp.Partition) < len(ps) {
-				ps[tp.Partition].Groups = append(ps[tp.Partition].Groups, GroupOffset{id, c.Offset, c.Metadata})
+			if p := topics[tp.Topic].partition(int(tp.Partition)); p != nil {
+				p.Groups = append(p.Groups, GroupOffset{id, c.Offset, c.Metadata})
 			}
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return r.readGroupConfigs(ctx)
 }
 
 // RestoredOffset is a group's offset in a target partition.
@@ -81,8 +78,18 @@ type RestoredOffset struct {
 	Source    int64  `json:"sourceOffset"`
 	Offset    int64  `json:"offset"`
 	// Kept is set if the group has advanced since an earlier restore. Offset is then its current offset.
-	Kept     bool `json:"kept"`
-	metadata string
+	Kept  bool `json:"kept"`
+	Share bool `json:"share"` // the start offset of a share group
+	// Repeats counts the restored records from Offset on that the group had processed at its latest backup.
+	Repeats int64 `json:"repeats"`
+	// MaySkip is set if the results of records before Offset may be missing.
+	MaySkip bool `json:"maySkip"`
+
+	sourceGroup, metadata string
+}
+
+func (o RestoredOffset) topicPartition() model.TopicPartition {
+	return model.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 }
 
 // translate returns, for each source offset, the number of records in the chunks that precede it. That is the position
@@ -115,19 +122,18 @@ func translate(ctx context.Context, r *reader, o origin, chunks []Chunk, offsets
 	return positions, nil
 }
 
-// planOffsets translates the group offsets of one partition.
-func (w *target) planOffsets(ctx context.Context, r *reader, groups []GroupOffset) error {
-	slices.SortFunc(groups, func(a, b GroupOffset) int { return cmp.Compare(a.Offset, b.Offset) })
-	var offsets []int64
-	for _, g := range groups {
-		offsets = append(offsets, g.Offset)
+// selectGroups lists the latest source offsets of the selected groups in w.offsets.
+func (w *target) selectGroups(source Partition, o RestoreOptions) {
+	for i, g := range slices.Concat(source.Groups, source.Shares) {
+		if o.selectsGroup(g.Group) {
+			w.offsets = append(w.offsets, RestoredOffset{Group: o.groupPrefix + g.Group, Topic: w.topic, Partition: w.index,
+				Source: g.Offset, Share: i >= len(source.Groups), sourceGroup: g.Group, metadata: g.Metadata})
+		}
 	}
-	positions, err := translate(ctx, r, w.origin, w.chunks, offsets)
-	for i, position := range positions {
-		w.offsets = append(w.offsets, RestoredOffset{Group: groups[i].Group, Topic: w.topic, Partition: w.index,
-			Source: groups[i].Offset, Offset: w.base + position, metadata: groups[i].Metadata})
-	}
-	return err
+}
+
+func (o RestoreOptions) selectsGroup(id string) bool {
+	return !o.Skip.Groups && (len(o.Groups) == 0 || slices.Contains(o.Groups, id))
 }
 
 // planGroups rejects active groups, and keeps the progress that groups have made since an earlier restore.
@@ -140,33 +146,41 @@ func (p *Plan) planGroups(ctx context.Context) error {
 	if len(p.Offsets) == 0 {
 		return nil
 	}
-	slices.SortFunc(p.Offsets, func(a, b RestoredOffset) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(p.Offsets, compareOffsets)
 	adm := kadm.NewClient(p.cl)
 	existing, err := listGroups(ctx, adm)
 	if err != nil {
 		return err
 	}
+	active := func(id string) bool {
+		g, exists := existing[id]
+		return exists && g.State != "Empty" && g.State != "Dead"
+	}
+	p.dropShareGroups(ctx, active)
 	for _, offsets := range p.OffsetsByGroup() {
 		id := offsets[0].Group
-		g, exists := existing[id]
-		if !exists {
+		if _, exists := existing[id]; !exists {
 			continue
 		}
-		if g.State != "Empty" && g.State != "Dead" {
+		if active(id) {
 			p.rejectf("group %s has active members; stop them, or restore without its offsets: use --group or --skip groups", id)
 			continue
 		}
-		current, err := fetchOffsets(ctx, p.admin, id)
+		fetch := fetchOffsets
+		if offsets[0].Share {
+			fetch = fetchShareStarts
+		}
+		current, err := fetch(ctx, p.admin, id)
 		if err != nil {
 			return err
 		}
 		kept := false
 		for i, o := range offsets {
-			tp := model.TopicPartition{Topic: o.Topic, Partition: o.Partition}
-			if now, ok := current[tp]; ok && now.Offset > o.Offset && restored[tp] {
-				offsets[i].Offset, offsets[i].Kept, kept = now.Offset, true, true
+			now, ok := current[o.topicPartition()]
+			// A group that is where a restore without --rewind-groups left it has not advanced.
+			unmoved := p.options.RewindGroups && now.Offset == o.Offset+o.Repeats
+			if ok && now.Offset > o.Offset && restored[o.topicPartition()] && !unmoved {
+				offsets[i].Offset, offsets[i].Repeats, offsets[i].Kept, kept = now.Offset, 0, true, true
 			}
 		}
 		if kept {

@@ -113,28 +113,42 @@ func asCorrupt(err error) error {
 	return err
 }
 
-// Open returns the complete backup with the ID, or the latest complete one if id is empty. It never falls back from a
-// corrupt backup to an older one.
+// Open returns the complete or partial backup with the ID, or the latest complete one if id is empty. It never falls
+// back from a corrupt backup to an older one.
 func (l Location) Open(ctx context.Context, id string) (m *Manifest, warnings []string, err error) {
+	return l.open(ctx, id, id != "")
+}
+
+func (l Location) open(ctx context.Context, id string, allowPartial bool) (m *Manifest, warnings []string, err error) {
 	all, err := l.entries(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	i := slices.IndexFunc(all, func(e entry) bool { return e.id == id || id == "" && e.complete })
-	switch {
-	case len(all) == 0:
+	if len(all) == 0 {
 		return nil, nil, fmt.Errorf("%s has no backups", l.Store)
-	case i < 0 && id == "":
-		return nil, nil, fmt.Errorf("%s has only incomplete backups; run tidemark backup create to resume", l.Store)
-	case i < 0:
-		return nil, nil, fmt.Errorf("%s has no backup %q; run tidemark backup list", l.Store, id)
-	case !all[i].complete:
-		return nil, nil, fmt.Errorf("backup %s is incomplete: it is still running or was interrupted; choose a complete one", id)
-	case i > 0 && id == "":
-		warnings = append(warnings, fmt.Sprintf("the newest backup, %s, is incomplete; using %s", all[0].id, all[i].id))
 	}
-	m, err = l.load(ctx, all[i])
-	return m, warnings, err
+	allowPartial = allowPartial || !slices.ContainsFunc(all, func(e entry) bool { return e.complete })
+	for i, e := range all {
+		if id != "" && e.id != id || !e.complete && !allowPartial {
+			continue
+		}
+		m, err := l.loadFinished(ctx, e)
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case m == nil && id != "":
+			return nil, nil, fmt.Errorf("backup %s is incomplete: it is still running or was interrupted; choose a complete one", id)
+		case m == nil:
+			continue
+		case i > 0 && id == "":
+			warnings = append(warnings, fmt.Sprintf("the newest backup, %s, is incomplete; using %s", all[0].id, e.id))
+		}
+		return m, warnings, nil
+	}
+	if id != "" {
+		return nil, nil, fmt.Errorf("%s has no backup %q; run tidemark backup list", l.Store, id)
+	}
+	return nil, nil, fmt.Errorf("%s has only incomplete backups; run tidemark backup create to resume", l.Store)
 }
 
 // inventory has the size of every object below chunkDir.
@@ -207,6 +221,7 @@ func (r *reader) read(ctx context.Context, o origin, c Chunk) (payload, error) {
 const (
 	Complete    = "complete"
 	Incomplete  = "incomplete" // still running, or interrupted
+	Partial     = "partial"    // finished without some partitions
 	Corrupt     = "corrupt"
 	Unsupported = "unsupported" // written in a later format
 )
@@ -226,27 +241,42 @@ type Summary struct {
 	Quotas     int       `json:"quotas"`
 	Warnings   []string  `json:"warnings,omitempty"`
 	Problems   []string  `json:"problems,omitempty"` // why it is corrupt or unsupported
+	Scope      *Scope    `json:"scope,omitempty"`
+	Missing    []Gap     `json:"missing,omitempty"`
 }
 
 func (m *Manifest) summary() Summary {
 	s := Summary{ID: m.ID, State: Incomplete, ClusterID: m.ClusterID, Started: m.Started, Topics: []string{}, ACLs: len(m.ACLs),
-		Quotas: len(m.Quotas), Warnings: m.Warnings}
+		Quotas: len(m.Quotas), Warnings: m.Warnings, Groups: len(m.groups()), Scope: m.Scope}
 	if m.Complete {
 		s.State = Complete
+	} else if m.Partial {
+		s.State = Partial
 	}
-	groups := map[string]bool{}
 	for _, t := range m.Topics {
 		s.Topics, s.Partitions = append(s.Topics, t.Name), s.Partitions+len(t.Partitions)
+		s.Missing = append(s.Missing, t.gaps()...)
 		for _, p := range t.Partitions {
-			stats, size := sumChunks(p.Chunks)
-			s.Records, s.Bytes = s.Records+stats.Records, s.Bytes+size
-			for _, g := range p.Groups {
+			if !p.failed() {
+				stats, size := sumChunks(p.Chunks)
+				s.Records, s.Bytes = s.Records+stats.Records, s.Bytes+size
+			}
+		}
+	}
+	return s
+}
+
+// groups returns the consumer groups and share groups that have offsets in the backup.
+func (m *Manifest) groups() map[string]bool {
+	groups := map[string]bool{}
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			for _, g := range slices.Concat(p.Groups, p.Shares) {
 				groups[g.Group] = true
 			}
 		}
 	}
-	s.Groups = len(groups)
-	return s
+	return groups
 }
 
 func (s *Summary) addProblem(topic string, partition int, err error) {
@@ -281,7 +311,7 @@ func (l Location) List(ctx context.Context) ([]Summary, error) {
 			s = m.summary()
 			for _, t := range m.Topics {
 				for i, p := range t.Partitions {
-					if err := inv.usable(p.Chunks); err != nil && e.complete {
+					if err := inv.usable(p.Chunks); err != nil && m.finished() && !p.failed() {
 						s.addProblem(t.Name, i, err)
 					}
 				}

@@ -38,6 +38,11 @@ type Manifest struct {
 	// SCRAMUsers have credentials in the source cluster. No request can read those.
 	SCRAMUsers []string `json:"scramUsers"`
 	Warnings   []string `json:"warnings"` // what the backup lacks
+
+	// Partial marks the last checkpoint of a run that finished without some partitions.
+	Partial      bool         `json:"partial,omitzero"`
+	Scope        *Scope       `json:"scope,omitzero"`
+	GroupConfigs GroupConfigs `json:"groupConfigs,omitempty"`
 }
 
 // Topic is a topic at the time of the backup.
@@ -57,6 +62,16 @@ type Partition struct {
 	Last   *Fingerprint  `json:"last"` // the last batch that was read, even an aborted one or a marker
 	Chunks []Chunk       `json:"chunks"`
 	Groups []GroupOffset `json:"groups"`
+
+	// Shares are the start offsets of share groups. In Groups, release 0.4 would restore them as consumer groups.
+	Shares []GroupOffset `json:"shares,omitzero"`
+	// Acknowledged is the high watermark after the group offsets were read. An open transaction keeps End below it.
+	Acknowledged int64    `json:"acknowledged,omitzero"`
+	Earlier      *Earlier `json:"earlier,omitzero"`
+	// Error is why the partition could not be copied. Its chunks are then only where the next run resumes.
+	Error string `json:"error,omitzero"`
+
+	from string // the backup from which Select took the copy
 }
 
 // Fingerprint identifies a batch in the source log.

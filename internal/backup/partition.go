@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -58,6 +59,26 @@ type partition struct {
 
 	leader *kgo.Broker // nil until the next Metadata request
 	epoch  int32
+
+	leaderWait *leaderWait // nil to wait for stallTimeout
+}
+
+// leaderWait is how long the partitions of one run wait for a leader. After one has waited in vain, the others wait only
+// briefly, or many offline partitions would delay the backup by hours.
+type leaderWait struct {
+	limit time.Duration
+	spent atomic.Bool
+}
+
+func (w *leaderWait) over(began time.Time) bool {
+	if w == nil {
+		return false
+	}
+	waited := time.Since(began)
+	if waited >= w.limit {
+		w.spent.Store(true)
+	}
+	return w.spent.Load() && waited >= w.limit/20
 }
 
 func (p *partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.index) }
@@ -84,14 +105,18 @@ func (p *partition) findLeader(ctx context.Context) error {
 			}
 		}
 	}
-	return kerr.LeaderNotAvailable
+	return transientError{errors.New("the partition has no leader")}
 }
 
 // do sends a request to the leader, and retries until check accepts the response.
 func (p *partition) do(ctx context.Context, needs acl.Operation, request func() kmsg.Request, check func(kmsg.Response) error) error {
+	began := time.Now()
 	err := retryCluster(ctx, func() error {
 		if p.leader == nil {
 			if err := p.findLeader(ctx); err != nil {
+				if p.leaderWait.over(began) {
+					return errors.New(err.Error()) // no longer transient
+				}
 				return err
 			}
 		}

@@ -26,7 +26,11 @@ type RestoreOptions struct {
 	// ReplicationFactor and Configs apply to the topics that the restore creates. A nil config is omitted.
 	ReplicationFactor int16
 	Configs           map[string]*string
+	// RewindGroups starts a group at the first restored record if no backup has a safe offset for it.
+	RewindGroups bool
 	Load
+
+	groupPrefix string // of a drill
 }
 
 // Plan is a validated restore. Nothing has been changed yet.
@@ -38,11 +42,20 @@ type Plan struct {
 	Quotas   []Quota          `json:"quotas"`
 	Warnings []string         `json:"warnings"`
 
+	GroupConfigs GroupConfigs `json:"groupConfigs"`          // those that the target lacks
+	OffsetsFrom  string       `json:"offsetsFrom,omitempty"` // the backup with the newest safe offsets
+	MaySkip      []string     `json:"maySkip"`               // groups without safe offsets
+	Missing      []Gap        `json:"missing"`               // selected partitions of which no backup has a copy
+
+	otherCluster bool         // the target is not the source
+	uncopied     []*TopicPlan // selected topics whose partitions are all missing
+
 	cl       *kgo.Client
 	admin    *ops.Admin
 	location Location
 	options  RestoreOptions
-	mu       sync.Mutex // guards Warnings and rejected
+	mu       sync.Mutex // guards Warnings, omitted and rejected
+	omitted  []string
 	rejected []string
 }
 
@@ -65,6 +78,14 @@ func (p *Plan) warnf(format string, args ...any) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }
 
+// omitf warns about a part of the backup that the target does not take.
+func (p *Plan) omitf(format string, args ...any) {
+	p.warnf(format, args...)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.omitted = append(p.omitted, fmt.Sprintf(format, args...))
+}
+
 func (p *Plan) rejectf(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +103,8 @@ func (p *Plan) targets() (all []*target) {
 // records, would reject these, or has an active group. The caller decides about TopicPlan.Expiry.
 func PlanRestore(ctx context.Context, cl *kgo.Client, l Location, m *Manifest, o RestoreOptions) (*Plan, error) {
 	p := &Plan{Backup: m.ID, cl: cl, admin: ops.NewAdmin(cl), location: l, options: o, Topics: []*TopicPlan{},
-		Offsets: []RestoredOffset{}, ACLs: []ACL{}, Quotas: []Quota{}, Warnings: []string{}}
+		Offsets: []RestoredOffset{}, ACLs: []ACL{}, Quotas: []Quota{}, Warnings: []string{},
+		GroupConfigs: GroupConfigs{}, MaySkip: []string{}, Missing: []Gap{}}
 	if err := p.selectTopics(ctx, m); err != nil {
 		return nil, err
 	}
@@ -92,7 +114,15 @@ func PlanRestore(ctx context.Context, cl *kgo.Client, l Location, m *Manifest, o
 	if o.Until.After(m.Started) {
 		p.warnf("the backup began at %s, before the time to stop at", formatTime(m.Started.UnixMilli()))
 	}
-	err := each(ctx, l, o.Load, p.Topics, func(ctx context.Context, _ *reader, t *TopicPlan) error { return p.describeTarget(ctx, t) })
+	err := retryCluster(ctx, func() error {
+		id, err := p.admin.ClusterID(ctx)
+		p.otherCluster = id != m.ClusterID
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = each(ctx, l, o.Load, p.Topics, func(ctx context.Context, _ *reader, t *TopicPlan) error { return p.describeTarget(ctx, t) })
 	if err != nil {
 		return nil, err
 	}
@@ -103,13 +133,18 @@ func PlanRestore(ctx context.Context, cl *kgo.Client, l Location, m *Manifest, o
 	for _, t := range p.Topics {
 		p.checkTopic(t, time.Now())
 	}
+	if err := p.planPositions(ctx, m); err != nil {
+		return nil, err
+	}
 	if err := cmp.Or(p.planGroups(ctx), p.planSecurity(ctx, m)); err != nil {
 		return nil, err
 	}
 	if slices.Sort(p.rejected); len(p.rejected) > 0 {
 		return nil, &RejectedError{p.rejected}
 	}
+	p.planGroupConfigs(ctx, m)
 	slices.Sort(p.Warnings)
+	p.reportPositions()
 	return p, nil
 }
 
@@ -129,7 +164,14 @@ func (p *Plan) selectTopics(ctx context.Context, m *Manifest) error {
 		if other, taken := sources[t.Name]; taken {
 			return fmt.Errorf("both %s and %s would be restored to %s", other, t.Source, t.Name)
 		}
-		selected[t.Source], sources[t.Name], p.Topics = true, t.Source, append(p.Topics, t)
+		selected[t.Source], sources[t.Name] = true, t.Source
+		gaps := source.gaps()
+		p.Missing = append(p.Missing, gaps...)
+		if len(gaps) == len(source.Partitions) {
+			p.uncopied = append(p.uncopied, t)
+		} else {
+			p.Topics = append(p.Topics, t)
+		}
 		for i, part := range source.Partitions {
 			for _, c := range part.Chunks {
 				err := inv.present(c)
@@ -140,21 +182,20 @@ func (p *Plan) selectTopics(ctx context.Context, m *Manifest) error {
 					return fmt.Errorf("%s-%d: %w; nothing was changed", t.Source, i, err)
 				}
 			}
-			for _, g := range part.Groups {
+			for _, g := range slices.Concat(part.Groups, part.Shares) {
 				groups[g.Group] = true
 			}
 			t.targets = append(t.targets, &target{partition: partition{cl: p.cl, topic: t.Name, index: int32(i)}, plan: t,
-				origin: origin{source.ID, int32(i)}, chunks: part.Chunks, load: o.Load})
+				origin: origin{source.ID, int32(i)}, chunks: part.Chunks, end: part.End, load: o.Load})
 		}
 	}
 	for _, name := range slices.AppendSeq(slices.Clone(o.Topics), maps.Keys(o.Rename)) {
 		if !selected[name] {
-			return fmt.Errorf("topic %s is not in backup %s, or is not selected; the backup has %s",
-				name, m.ID, someOf(m.summary().Topics))
+			return fmt.Errorf("topic %s is not in backup %s, or is not selected; tidemark backup list -o json shows the topics", name, m.ID)
 		}
 	}
 	for _, name := range o.Groups {
-		if !groups[name] {
+		if !groups[name] && m.GroupConfigs[name] == nil {
 			return fmt.Errorf("backup %s has no offsets of group %s for the selected topics", m.ID, name)
 		}
 	}
@@ -170,17 +211,29 @@ func (p *Plan) planPartition(ctx context.Context, r *reader, w *target) error {
 			p.warnf("%v: timestamps are out of order, so some records before the time to stop at are not restored", w)
 		}
 	}
-	for i, c := range w.chunks {
-		w.records, w.bytes = w.records+c.Records, w.bytes+c.Size*c.Records/max(1, source.Chunks[i].Records)
+	if kept, _ := sumChunks(w.chunks); err == nil && kept.Records < source.records() {
+		w.end = w.chunks[len(w.chunks)-1].To
 	}
-	if err == nil && !w.id.IsZero() {
+	exists, recovered := !w.id.IsZero(), w.plan.Action == RecoveredTopic
+	if err == nil && exists && recovered {
+		err = p.joinRecovered(ctx, r, w)
+	}
+	whole := map[string]int64{}
+	for _, c := range source.Chunks {
+		whole[c.Key] = c.Records
+	}
+	for _, c := range w.chunks {
+		w.records, w.bytes = w.records+c.Records, w.bytes+c.Size*c.Records/max(1, whole[c.Key])
+	}
+	if err == nil && exists && !w.untouched() {
 		err = w.inspect(ctx, r)
 	}
-	if err == nil && !o.Skip.Groups {
-		err = w.planOffsets(ctx, r, slices.DeleteFunc(slices.Clone(source.Groups),
-			func(g GroupOffset) bool { return len(o.Groups) > 0 && !slices.Contains(o.Groups, g.Group) }))
-	}
+	w.selectGroups(source, o)
 	switch {
+	case errors.Is(err, errDiffers):
+		p.rejectf("%v has another history than the backup: %v; choose another --backup, or %s", w, err, w.remedy())
+	case errors.Is(err, errOtherRecords) && recovered:
+		p.rejectf("%v %v; %s", w, err, w.remedy())
 	case errors.Is(err, errOtherRecords):
 		p.rejectf("%v %v; restore under another name with --rename, or delete the topic", w, err)
 	case err != nil:

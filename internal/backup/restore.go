@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
@@ -58,7 +59,13 @@ func (p *Plan) apply(ctx context.Context) error {
 			p.warnf("%v: retention or compaction has already deleted %d of the restored records", w, w.deleted)
 		}
 	}
+	if err := each(ctx, p.location, load, slices.Collect(maps.Keys(p.GroupConfigs)), p.restoreGroupConfigs); err != nil {
+		return err
+	}
 	err := each(ctx, p.location, load, p.OffsetsByGroup(), func(ctx context.Context, _ *reader, offsets []RestoredOffset) error {
+		if offsets[0].Share {
+			return p.startShareGroup(ctx, offsets)
+		}
 		return commitGroup(ctx, p.admin, offsets)
 	})
 	if err != nil {
@@ -76,6 +83,8 @@ func (p *Plan) apply(ctx context.Context) error {
 
 func (p *Plan) prepareTopic(ctx context.Context, t *TopicPlan) error {
 	switch {
+	case t.Action == RecoveredTopic:
+		return p.prepareRecovered(ctx, t)
 	case t.Action == ResumeTopic:
 		return p.setConfigs(ctx, t, t.staging, t.staging)
 	case t.Action == UseTopic && t.RetentionSuspended:
@@ -100,7 +109,11 @@ func (p *Plan) finishTopic(ctx context.Context, t *TopicPlan) error {
 	if t.Action == UseTopic {
 		return nil
 	}
-	return p.setConfigs(ctx, t, t.staging.with(t.overrides()), t.overrides())
+	names := t.staging.with(t.overrides())
+	if t.Action == RecoveredTopic && !t.RetentionSuspended {
+		names[localRetention] = "" // the recovery's default may exceed the backup's retention.ms
+	}
+	return p.setConfigs(ctx, t, names, t.overrides())
 }
 
 // setConfigs gives each of the names its value in want, or no override, and waits until the brokers report that.

@@ -97,6 +97,7 @@ func (r *run) readSecurity(ctx context.Context, o CreateOptions) (err error) {
 	case o.Skip.ACLs:
 		r.warnf("ACLs were skipped")
 	case denied(aclErr) && !whole:
+		m.Scope.Skip.ACLs = true
 		r.warnf("ACLs are not in the backup: reading them %v", aclErr)
 	case aclErr != nil && !errors.Is(aclErr, kerr.SecurityDisabled):
 		return fmt.Errorf("reading the ACLs (to omit them, use --skip acls): %w", aclErr)
@@ -111,6 +112,7 @@ func (r *run) readSecurity(ctx context.Context, o CreateOptions) (err error) {
 	if o.Skip.Quotas {
 		r.warnf("quotas were skipped")
 	} else if m.Quotas, err = readQuotas(ctx, r.admin); denied(err) && !whole {
+		m.Scope.Skip.Quotas = true
 		r.warnf("quotas are not in the backup: reading them %v", err)
 	} else if err != nil {
 		return fmt.Errorf("reading the quotas (to omit them, use --skip quotas): %w", err)
@@ -139,7 +141,7 @@ func (m *Manifest) resources() (filters []acl.Filter) {
 	for _, t := range m.Topics {
 		add(acl.Resource{Type: acl.Topic, Name: t.Name})
 		for _, p := range t.Partitions {
-			for _, g := range p.Groups {
+			for _, g := range slices.Concat(p.Groups, p.Shares) {
 				add(acl.Resource{Type: acl.Group, Name: g.Group})
 			}
 		}

@@ -22,6 +22,8 @@ const (
 	CreateTopic = "create"
 	ResumeTopic = "resume"   // an interrupted restore created the topic
 	UseTopic    = "existing" // the topic keeps its own configs
+	// RecoveredTopic came from tiered storage. It keeps its records, and gets the rest and its configs from the backup.
+	RecoveredTopic = "recovered"
 )
 
 // TopicPlan is the restore of one topic.
@@ -161,9 +163,11 @@ func (p *Plan) describeExisting(ctx context.Context, t *TopicPlan, found ops.Top
 			t.defaults[name] = *c.Value
 		}
 	}
+	recovered := p.isRecovered(t, found)
 	switch n := len(found.Partitions); {
 	case model.UUID(found.ID).IsZero():
 		return errors.New("the target reports no topic IDs; a restore requires Apache Kafka 3.0 or later")
+	case recovered: // the bucket and the backup can both lack partitions
 	case n < t.Partitions:
 		p.rejectf("topic %s has %d partitions, but the backup has %d; add partitions, or use --rename", t.Name, n, t.Partitions)
 		return nil
@@ -173,10 +177,10 @@ func (p *Plan) describeExisting(ctx context.Context, t *TopicPlan, found ops.Top
 		return nil
 	}
 	t.ReplicationFactor = int16(len(found.Partitions[0].Replicas))
-	for _, w := range t.targets {
+	for _, w := range t.targets[:min(len(t.targets), len(found.Partitions))] {
 		w.id = found.ID
 	}
-	if t.Configs[timestampAfter] == stagingMarker {
+	if t.Configs[timestampAfter] == stagingMarker || recovered {
 		t.Action, t.staging, t.Configs = ResumeTopic, t.Configs, p.sourceOverrides(t)
 		// DescribeConfigs does not show the default behind every override, but a validated creation does. If that is
 		// denied, the unknown defaults count as different.
@@ -185,6 +189,9 @@ func (p *Plan) describeExisting(ctx context.Context, t *TopicPlan, found ops.Top
 			t.setDefaults(created)
 		}
 		p.pinDefaults(t)
+	}
+	if recovered {
+		t.Action, t.Configs[remoteStorage] = RecoveredTopic, "true"
 	}
 	return nil
 }
@@ -204,6 +211,17 @@ func (p *Plan) checkTopic(t *TopicPlan, now time.Time) {
 		p.warnf("topic %s is compacted: a key that was updated after the time to stop at may lack its earlier value", t.Source)
 	}
 	switch {
+	case t.Action == RecoveredTopic:
+		t.staging = stagingConfigs(final, all)
+		if !p.options.Until.IsZero() {
+			p.warnf("topic %s keeps all records from the bucket, also those after the time to stop at", t.Name)
+		}
+		// The bucket can hold records that the backup lacks, so its statistics cannot rule out a deletion.
+		if final.expires() {
+			t.Expiry = fmt.Sprintf("%s=%s and %s=%s can delete recovered records from the bucket", retentionMs, final[retentionMs],
+				retentionBytes, final[retentionBytes])
+		}
+		return
 	case t.Action != UseTopic:
 		t.staging = stagingConfigs(final, all)
 	case t.Present == t.Records:

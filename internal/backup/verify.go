@@ -23,6 +23,9 @@ func (l Location) Verify(ctx context.Context, m *Manifest, load Load) (Summary, 
 	var jobs []job
 	for _, t := range m.Topics {
 		for i, p := range t.Partitions {
+			if p.failed() {
+				continue
+			}
 			for _, c := range p.Chunks {
 				jobs = append(jobs, job{t.Name, origin{t.ID, int32(i)}, c})
 			}

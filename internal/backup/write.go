@@ -28,6 +28,9 @@ type target struct {
 	load    Load
 	offsets []RestoredOffset
 
+	end       int64           // the source offset below which all records of the backup are restored
+	recovered *recoveredRange // nil unless the partition was recovered from tiered storage
+
 	base    int64 // the offset of the first restored record
 	records int64
 	bytes   int64  // an estimate if the last chunk is restored in part
@@ -107,8 +110,7 @@ func (w *target) writeFrom(ctx context.Context, r *reader, position int64) (err 
 				return err
 			}
 			if offset != want {
-				return fmt.Errorf("%w: a batch for offset %d was appended at %d; stop the topic's producers, delete it and restore again",
-					errOtherRecords, want, offset)
+				return fmt.Errorf("%w: a batch for offset %d was appended at %d; %s", errOtherRecords, want, offset, w.remedy())
 			}
 			w.written.add(offset, b)
 			return w.load.Meter.advance(ctx, int64(b.Count()), 0)

@@ -262,7 +262,7 @@ func TestCommandLine(t *testing.T) {
 	s.manual("Create a backup", dir)
 	want(0, `"copiedBytes": 0`, "backup create DIR --topic orders -o json")
 	want(1, "orders-0 holds other records", "backup restore DIR --yes")
-	want(1, "is not in backup", "backup restore DIR --topic accounts --yes")
+	want(1, "is not in backup", "backup restore DIR --topic acounts --yes")
 	want(2, "confirm with --yes", "backup restore DIR --rename orders=a")
 	want(0, `(?s)"applied": false.*"sourceOffset"`, "backup restore DIR --rename orders=a --dry-run -o json")
 	want(0, `Restored and verified 0 records`, "backup restore DIR --rename orders=none --until 2020-01-01T00:00:00Z --yes")

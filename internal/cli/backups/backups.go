@@ -24,7 +24,7 @@ import (
 // New returns the backup command.
 func New(env command.Env) *cobra.Command {
 	c := &cobra.Command{Use: "backup", Short: "Back up and restore topics, offsets, ACLs and quotas"}
-	c.AddCommand(newCreate(env), newList(env), newVerify(env), newRestore(env))
+	c.AddCommand(newCreate(env), newList(env), newVerify(env), newRestore(env), newDrill(env), newPrune(env))
 	return c
 }
 
@@ -123,6 +123,19 @@ func warn(env command.Env, warnings []string) {
 	}
 }
 
+// reportGaps prints the partitions that are missing, and returns an error with the consequence if there are any.
+func reportGaps(env command.Env, gaps []backup.Gap, consequence string) error {
+	if len(gaps) == 0 {
+		return nil
+	}
+	var lines []string
+	for _, g := range gaps {
+		lines = append(lines, "not backed up: "+g.String())
+	}
+	warn(env, lines)
+	return fmt.Errorf("the backup is partial: it lacks %s; %s", output.Count(len(gaps), "partition"), consequence)
+}
+
 func contents(s backup.Summary) string {
 	return fmt.Sprintf("%s, %s (%s), %s, %s, %s", output.Count(len(s.Topics), "topic"), output.Count(int(s.Records), "record"),
 		explain.Size(s.Bytes), output.Count(s.Groups, "group"), output.Count(s.ACLs, "ACL"), output.Count(s.Quotas, "quota"))
@@ -165,8 +178,8 @@ func newList(env command.Env) *cobra.Command {
 	return c
 }
 
-func addBackupID(c *cobra.Command, id *string) {
-	c.Flags().StringVar(id, "backup", "", "ID of the backup (default: the latest complete one)")
+func addBackupID(c *cobra.Command, id *string, byDefault string) {
+	c.Flags().StringVar(id, "backup", "", "ID of the backup (default: "+byDefault+")")
 	flags.NonEmpty(c, "backup")
 }
 
@@ -178,7 +191,7 @@ func newVerify(env command.Env) *cobra.Command {
 			"The exit code is 0 only if the backup is complete and intact.\n\n" + objstore.LocationHelp,
 		Example: "  tidemark backup verify ./backups"}
 	output.Flag(c, &format)
-	addBackupID(c, &id)
+	addBackupID(c, &id, "the latest complete one")
 	limits.add(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		load, err := limits.load()
@@ -214,6 +227,9 @@ func printVerified(env command.Env, format string, s backup.Summary) (err error)
 		for _, problem := range s.Problems {
 			fmt.Fprintln(env.Out, legible.Line(problem))
 		}
+	}
+	if s.State == backup.Partial {
+		return reportGaps(env, s.Missing, "the rest is intact")
 	}
 	if s.State != backup.Complete {
 		return fmt.Errorf("backup %s is corrupt; run tidemark backup create to copy the affected partitions again", s.ID)

@@ -34,7 +34,9 @@ func newCreate(env command.Env) *cobra.Command {
 		Long: "Back up committed records, topic configs, group offsets, ACLs and quotas while\n" +
 			"the cluster runs. Only records that the location lacks are copied, so the same\n" +
 			"command takes the next backup or resumes an interrupted one. SCRAM credentials\n" +
-			"cannot be read, and are not included.\n\n" + objstore.LocationHelp,
+			"cannot be read, and are not included.\n\n" +
+			"If a partition cannot be read, the rest is saved as a partial backup, and the\n" +
+			"exit code is 1.\n\n" + objstore.LocationHelp,
 		Example: "  tidemark backup create ./backups\n  tidemark backup create ./backups --topic greetings --rate 50MB"}
 	conn.Add(c)
 	dry.AddDryRun(c)
@@ -62,7 +64,10 @@ func newCreate(env command.Env) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printCreated(env, conn.Output, created, o.DryRun)
+				if err := printCreated(env, conn.Output, created, o.DryRun); err != nil {
+					return err
+				}
+				return reportGaps(env, created.Missing, "a restore uses earlier copies of these, if there are any")
 			})
 		})
 	}
@@ -93,7 +98,8 @@ func printCreated(env command.Env, format string, s backup.Created, dryRun bool)
 	switch {
 	case format == "json" && dryRun:
 		return output.JSON(env.Out, map[string]any{"applied": false, "plan": map[string]any{"topics": s.Topics, "partitions": s.Partitions,
-			"newOffsets": s.NewOffsets, "groups": s.Groups, "acls": s.ACLs, "quotas": s.Quotas, "warnings": s.Warnings}})
+			"newOffsets": s.NewOffsets, "groups": s.Groups, "acls": s.ACLs, "quotas": s.Quotas, "warnings": s.Warnings,
+			"missing": s.Missing}})
 	case format == "json":
 		return output.JSON(env.Out, map[string]any{"applied": true, "plan": s})
 	case dryRun:
@@ -101,9 +107,13 @@ func printCreated(env command.Env, format string, s backup.Created, dryRun bool)
 			output.Count(len(s.Topics), "topic"), output.Count(int(s.NewOffsets), "new offset"), output.Count(s.Groups, "group"),
 			output.Count(s.ACLs, "ACL"), output.Count(s.Quotas, "quota"))
 	default:
-		_, err = fmt.Fprintf(env.Out, "Created backup %s: %s.\n", s.ID, contents(s.Summary))
+		kind := "backup"
+		if s.State == backup.Partial {
+			kind = "partial backup"
+		}
+		_, err = fmt.Fprintf(env.Out, "Created %s %s: %s.\n", kind, s.ID, contents(s.Summary))
 		if reused := s.Bytes - s.CopiedBytes; reused > 0 && err == nil {
-			_, err = fmt.Fprintf(env.Out, "Copied %s, and reused %s without reading it. To check that, run tidemark backup verify.\n",
+			_, err = fmt.Fprintf(env.Out, "Copied %s, and reused %s without reading all of it. To check that, run tidemark backup verify.\n",
 				explain.Size(s.CopiedBytes), explain.Size(reused))
 		}
 	}

@@ -1,10 +1,13 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,36 +40,48 @@ func newRestore(env command.Env) *cobra.Command {
 	c := &cobra.Command{Use: "restore LOCATION", Short: "Restore topics or the whole cluster from a backup", Args: locationArg,
 		Long: "Restore records, topic configs, group offsets, ACLs and quotas, and verify the\n" +
 			"result. Records get new offsets, and group offsets are translated to them. A\n" +
-			"target topic must be missing or empty, and its groups must have no members.\n" +
-			"The same command resumes an interrupted restore without duplicates.\n\n" + objstore.LocationHelp,
+			"target topic must be missing, empty or recovered from tiered storage, and its\n" +
+			"groups must have no members. The same command resumes an interrupted restore\n" +
+			"without duplicates.\n\n" +
+			"Groups get the offsets of the newest backup that lies within what is restored,\n" +
+			"so that they skip no input. Without such a backup, use --rewind-groups.\n\n" + objstore.LocationHelp,
 		Example: "  tidemark backup restore ./backups --topic greetings \\\n" +
 			"    --rename greetings=greetings-restored --skip groups --dry-run"}
-	f.Add(c)
-	f.change.Add(c)
-	f.limits.add(c)
-	addBackupID(c, &f.id)
-	addSkip(c, &f.skip)
+	f.addShared(c, env, f.restore)
 	set := c.Flags()
-	set.StringSliceVar(&f.options.Topics, "topic", nil, "topic to restore; repeatable (default: the whole backup)")
 	set.StringSliceVar(&f.rename, "rename", nil, "restore a topic under another name, as OLD=NEW; repeatable")
 	set.StringArrayVar(&f.options.Groups, "group", nil, "group whose offsets to restore; repeatable (default: all)")
 	set.StringVar(&f.until, "until", "", "stop each partition before its first record after this time, such as 2026-11-22T06:00:00Z")
-	set.Int16Var(&f.options.ReplicationFactor, "replication-factor", 0, "replicas of new topics (default: as in the backup)")
-	set.StringArrayVar(&f.set, "config", nil, "config of new topics as key=value, instead of the backup's; repeatable")
-	set.StringArrayVar(&f.unset, "omit-config", nil, "config in the backup that new topics do not get; repeatable")
+	set.BoolVar(&f.options.RewindGroups, "rewind-groups", false, "start groups that could skip input at the first restored record")
 	set.BoolVar(&f.suspend, "suspend-retention", false, "leave the topics with retention.ms=-1 and retention.bytes=-1")
 	set.BoolVar(&f.allowExpiry, "allow-expiry", false, "keep retention even if it deletes restored records")
 	c.MarkFlagsMutuallyExclusive("suspend-retention", "allow-expiry")
-	flags.NonEmpty(c, "topic", "rename", "group", "until")
+	flags.NonEmpty(c, "rename", "group", "until")
+	return c
+}
+
+// addShared registers what restore and drill have in common.
+func (f *restoreFlags) addShared(c *cobra.Command, env command.Env,
+	run func(context.Context, command.Env, *kgo.Client, backup.Location) error) {
+	f.Add(c)
+	f.change.Add(c)
+	f.limits.add(c)
+	addBackupID(c, &f.id, "the latest copy of each partition")
+	addSkip(c, &f.skip)
+	set := c.Flags()
+	set.StringSliceVar(&f.options.Topics, "topic", nil, "topic to restore; repeatable (default: the whole backup)")
+	set.Int16Var(&f.options.ReplicationFactor, "replication-factor", 0, "replicas of new topics (default: as in the backup)")
+	set.StringArrayVar(&f.set, "config", nil, "config of new topics as key=value, instead of the backup's; repeatable")
+	set.StringArrayVar(&f.unset, "omit-config", nil, "config in the backup that new topics do not get; repeatable")
+	flags.NonEmpty(c, "topic")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := f.parse(c, env); err != nil {
 			return err
 		}
 		return withLocation(args[0], func(l backup.Location) error {
-			return f.Flags.With(c.Context(), env, func(ctx context.Context, cl *kgo.Client) error { return f.restore(ctx, env, cl, l) })
+			return f.Flags.With(c.Context(), env, func(ctx context.Context, cl *kgo.Client) error { return run(ctx, env, cl, l) })
 		})
 	}
-	return c
 }
 
 func (f *restoreFlags) parse(c *cobra.Command, env command.Env) (err error) {
@@ -104,15 +119,11 @@ func (f *restoreFlags) parse(c *cobra.Command, env command.Env) (err error) {
 }
 
 func (f *restoreFlags) restore(ctx context.Context, env command.Env, cl *kgo.Client, l backup.Location) error {
-	m, warnings, err := l.Open(ctx, f.id)
+	m, warnings, err := l.Select(ctx, f.id, f.options)
 	if err != nil {
 		return err
 	}
-	var plan *backup.Plan
-	err = withProgress(ctx, env, f.options.Meter, func() (err error) {
-		plan, err = backup.PlanRestore(ctx, cl, l, m, f.options)
-		return err
-	})
+	plan, err := f.plan(ctx, env, cl, l, m)
 	if err != nil {
 		return err
 	}
@@ -121,10 +132,7 @@ func (f *restoreFlags) restore(ctx context.Context, env command.Env, cl *kgo.Cli
 	if err := f.decideRetention(ctx, env, plan); err != nil {
 		return err
 	}
-	var records int64
-	for _, t := range plan.Topics {
-		records += t.Records
-	}
+	incomplete := reportGaps(env, plan.Missing, "no earlier backup has a copy, so the restore covers only the rest")
 	err = f.change.Run(ctx, env, f.Output, change.Plan{JSON: plan, Question: "Restore backup " + m.ID + "?",
 		Print: func(w io.Writer) error { return printPlan(w, m, plan) },
 		Apply: func() error {
@@ -132,14 +140,42 @@ func (f *restoreFlags) restore(ctx context.Context, env command.Env, cl *kgo.Cli
 			defer func() { warn(env, plan.Warnings[shown:]) }()
 			return withProgress(ctx, env, f.options.Meter, func() error { return plan.Apply(ctx) })
 		},
-		Done: fmt.Sprintf("Restored and verified %s in %s.", output.Count(int(records), "record"),
-			output.Count(len(plan.Topics), "topic"))})
+		Done: "Restored and verified " + restored(plan) + "."})
 	if err == nil && f.change.DryRun {
 		fmt.Fprintln(env.Err, "A dry run does not verify the backup's checksums. To do that, run tidemark backup verify.")
 	} else if err == nil {
 		printResumeRetention(env, plan)
 	}
-	return err
+	return cmp.Or(err, incomplete)
+}
+
+func restored(plan *backup.Plan) string {
+	var records int64
+	for _, t := range plan.Topics {
+		records += t.Records
+	}
+	return output.Count(int(records), "record") + " in " + output.Count(len(plan.Topics), "topic")
+}
+
+// plan validates the restore. On a terminal, it offers to rewind the groups that could skip input.
+func (f *restoreFlags) plan(ctx context.Context, env command.Env, cl *kgo.Client, l backup.Location,
+	m *backup.Manifest) (plan *backup.Plan, err error) {
+	validate := func() (err error) {
+		plan, err = backup.PlanRestore(ctx, cl, l, m, f.options)
+		return err
+	}
+	err = withProgress(ctx, env, f.options.Meter, validate)
+	if err != nil || len(plan.MaySkip) == 0 || f.change.Yes || f.change.DryRun || !command.IsTerminal(env.In) {
+		return plan, err
+	}
+	question := "These groups may skip input whose results are not restored: " + strings.Join(plan.MaySkip, ", ") +
+		". Rewind them, so that they process all restored records again?"
+	if f.change.Confirm(ctx, env, question) != nil {
+		return plan, ctx.Err()
+	}
+	f.options.RewindGroups = true
+	err = withProgress(ctx, env, f.options.Meter, validate)
+	return plan, err
 }
 
 // decideRetention requires a choice if retention would delete restored records. --yes does not make that choice.
@@ -184,8 +220,18 @@ func printPlan(w io.Writer, m *backup.Manifest, plan *backup.Plan) error {
 		return err
 	}
 	fmt.Fprintln(w)
+	if plan.OffsetsFrom != "" && plan.OffsetsFrom != m.ID {
+		fmt.Fprintf(w, "Use the group offsets of backup %s, the newest one within what is restored\n", plan.OffsetsFrom)
+	}
 	for _, offsets := range plan.OffsetsByGroup() {
-		fmt.Fprintf(w, "Set %s of group %s\n", output.Count(len(offsets), "offset"), legible.Line(offsets[0].Group))
+		note := ""
+		if slices.Contains(plan.MaySkip, offsets[0].Group) {
+			note = ", which may skip input"
+		}
+		fmt.Fprintf(w, "Set %s of group %s%s\n", output.Count(len(offsets), "offset"), legible.Line(offsets[0].Group), note)
+	}
+	for _, id := range slices.Sorted(maps.Keys(plan.GroupConfigs)) {
+		fmt.Fprintf(w, "Set %s of group %s\n", output.Count(len(plan.GroupConfigs[id]), "config"), legible.Line(id))
 	}
 	for _, q := range plan.Quotas {
 		fmt.Fprintf(w, "Set %s of %s\n", output.Count(len(q.Values), "quota"), legible.Line(q.String()))

@@ -1,0 +1,89 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Earlier names the last backup from before a partition was emptied.
+type Earlier struct {
+	Backup  string `json:"backup"`
+	Records int64  `json:"records"`
+}
+
+// emptiedRatio is how many times more records an earlier copy must have. Producers rarely leave a partition quite empty.
+const emptiedRatio = 10
+
+// findEmptied sets Partition.Earlier throughout m, and returns a warning for each emptied partition.
+func (l Location) findEmptied(ctx context.Context, m *Manifest) (warnings []string, err error) {
+	all, err := l.entries(ctx)
+	if err != nil {
+		return nil, err
+	}
+	exists := map[string]bool{}
+	for _, e := range all {
+		exists[e.id] = true
+	}
+	type search struct {
+		topic *Topic
+		index int
+	}
+	var open []search
+	for i := range m.Topics {
+		for j := range m.Topics[i].Partitions {
+			m.Topics[i].Partitions[j].Earlier = nil
+			open = append(open, search{&m.Topics[i], j})
+		}
+	}
+	for old, err := range l.history(ctx, m.ID) {
+		if errors.Is(err, ErrCorrupt) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		topics := old.topicsByName()
+		open = slices.DeleteFunc(open, func(s search) bool {
+			p := &s.topic.Partitions[s.index]
+			if old.ID >= cmp.Or(p.from, m.ID) {
+				return false
+			}
+			var settled bool
+			p.Earlier, settled = old.earlierCopy(topics[s.topic.Name], s.topic, s.index, exists)
+			if p.Earlier != nil {
+				warnings = append(warnings, fmt.Sprintf("%s-%d has %d records, but had %d in an earlier backup; if they were deleted "+
+					"by mistake, restore with --backup %s", s.topic.Name, s.index, p.records(), p.Earlier.Records, p.Earlier.Backup))
+			}
+			return settled
+		})
+		if len(open) == 0 {
+			break
+		}
+	}
+	return warnings, nil
+}
+
+// earlierCopy compares a partition of now with m's topic then, which may be nil. settled means that older backups do not matter.
+func (m *Manifest) earlierCopy(then, now *Topic, index int, exists map[string]bool) (found *Earlier, settled bool) {
+	was, p := then.partition(index), now.partition(index)
+	switch {
+	case was == nil:
+		return nil, m.wholeCluster()
+	case was.failed():
+		return nil, false
+	}
+	deleted := p.Start > was.Start || p.End < was.End || then.ID != now.ID // and not just compacted
+	threshold := emptiedRatio * p.records()
+	switch {
+	// The few records that arrive between two backups of an emptied partition must not replace the pointer.
+	case was.Earlier != nil && exists[was.Earlier.Backup] && was.Earlier.Records > threshold:
+		return was.Earlier, true
+	case deleted && was.records() > threshold:
+		return &Earlier{m.ID, was.records()}, true
+	}
+	examined := m.Scope != nil && was.Earlier == nil // release 0.4 did not look back
+	return nil, examined || was.records() > 0
+}

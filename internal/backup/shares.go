@@ -1,0 +1,94 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/ops"
+)
+
+// readShareGroup adds a share group's start offsets. Which later records it has finished cannot be read.
+func (r *run) readShareGroup(ctx context.Context, id string, topics map[string]*Topic) {
+	positions, err := r.admin.SharePositions(ctx, id)
+	if err != nil {
+		r.warnf("the state of share group %s is not in the backup: %v", id, err)
+	}
+	for tp, at := range positions {
+		p := topics[tp.Topic].partition(int(tp.Partition))
+		switch {
+		case p == nil:
+			continue
+		case at.Err != nil:
+			r.warnf("share group %s will restart %v from the beginning, because its offset cannot be read: %v", id, tp, at.Err)
+			at.Start = 0
+		case at.Start < 0:
+			continue
+		}
+		r.mu.Lock()
+		p.Shares = append(p.Shares, GroupOffset{Group: id, Offset: at.Start})
+		r.mu.Unlock()
+	}
+}
+
+func fetchShareStarts(ctx context.Context, admin *ops.Admin, group string) (ops.Commits, error) {
+	commits := ops.Commits{}
+	return commits, retryCluster(ctx, func() error {
+		positions, err := admin.SharePositions(ctx, group)
+		for tp, start := range positions.Starts() {
+			commits[tp] = ops.Commit{Offset: start}
+		}
+		return err
+	})
+}
+
+// dropShareGroups leaves out the share groups that the target cannot take. That is no reason to reject the restore,
+// which succeeded before backups had share groups.
+func (p *Plan) dropShareGroups(ctx context.Context, active func(group string) bool) {
+	if !slices.ContainsFunc(p.Offsets, func(o RestoredOffset) bool { return o.Share }) {
+		return
+	}
+	unsupported := retryCluster(ctx, func() error { return p.admin.RequireShareGroups(ctx) })
+	kept := []RestoredOffset{}
+	for _, offsets := range p.OffsetsByGroup() {
+		switch first := offsets[0]; {
+		case first.Share && unsupported != nil:
+			p.omitf("the offsets of share group %s are not restored: %v", first.Group, unsupported)
+		case first.Share && active(first.Group):
+			p.omitf("the offsets of share group %s are not restored, because it has active members", first.Group)
+		default:
+			kept = append(kept, offsets...)
+		}
+	}
+	p.Offsets = kept
+}
+
+// startShareGroup sets a share group's start offsets.
+func (p *Plan) startShareGroup(ctx context.Context, offsets []RestoredOffset) error {
+	id, starts := offsets[0].Group, ops.Offsets{}
+	for _, o := range offsets {
+		if o.Kept {
+			continue
+		}
+		starts[o.topicPartition()] = o.Offset
+	}
+	if len(starts) == 0 {
+		return nil
+	}
+	err := retryCluster(ctx, func() error {
+		_, err := p.admin.SetShareStarts(ctx, id, starts)
+		return err
+	})
+	switch {
+	case errors.Is(err, kerr.NonEmptyGroup):
+		return fmt.Errorf("a consumer joined share group %s during the restore, so its offsets were not restored; stop the consumer", id)
+	case denied(err):
+		p.omitf("the offsets of share group %s are not restored: that %v", id, err)
+	case err != nil:
+		return fmt.Errorf("share group %s: %w", id, err)
+	}
+	return nil
+}
