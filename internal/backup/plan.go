@@ -191,7 +191,8 @@ func (p *Plan) selectTopics(ctx context.Context, m *Manifest) error {
 	}
 	for _, name := range slices.AppendSeq(slices.Clone(o.Topics), maps.Keys(o.Rename)) {
 		if !selected[name] {
-			return fmt.Errorf("topic %s is not in backup %s, or is not selected; tidemark backup list -o json shows the topics", name, m.ID)
+			return fmt.Errorf("topic %s is not in backup %s, or is not selected; tidemark backup list -o json shows the topics",
+				name, m.ID)
 		}
 	}
 	for _, name := range o.Groups {

@@ -35,7 +35,8 @@ func (r Restore) CheckInPlace(o OfflineReplica) error {
 		return fmt.Errorf("the bucket has leader epoch %d, but the partition is at %d; recover into a new cluster",
 			r.LastEpoch, o.LeaderEpoch)
 	case beyondBucket || otherHistory:
-		return fmt.Errorf("its replica ends at offset %d and has records that the bucket lacks; run tidemark elect --unclean instead", o.End)
+		return fmt.Errorf("its replica ends at offset %d and has records that the bucket lacks; run tidemark elect --unclean instead",
+			o.End)
 	case len(o.Stopped) > 0 && !r.InPlace.AllowLoss:
 		return fmt.Errorf("the stopped broker %d may hold records that were not uploaded; start it, or add --allow-loss", o.Stopped[0])
 	}

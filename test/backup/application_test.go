@@ -162,7 +162,8 @@ func TestRestoreEverything(t *testing.T) {
 	s.create("a", "b", "c")
 	s.write(0, 3, 0, "a", "b", "c")
 	for _, group := range []string{"queue", "unused"} {
-		s.ok(s.admin().SetConfigs(t.Context(), ops.GroupConfigs(group), map[string]*string{"share.isolation.level": new("read_committed")}))
+		s.ok(s.admin().SetConfigs(t.Context(), ops.GroupConfigs(group),
+			map[string]*string{"share.isolation.level": new("read_committed")}))
 	}
 	cluster.ResetShareGroup(t, s.addr, "queue", "b", 1)
 	s.commit("job", "a", 2)

@@ -113,7 +113,7 @@ func printCreated(env command.Env, format string, s backup.Created, dryRun bool)
 		}
 		_, err = fmt.Fprintf(env.Out, "Created %s %s: %s.\n", kind, s.ID, contents(s.Summary))
 		if reused := s.Bytes - s.CopiedBytes; reused > 0 && err == nil {
-			_, err = fmt.Fprintf(env.Out, "Copied %s, and reused %s without reading all of it. To check that, run tidemark backup verify.\n",
+			_, err = fmt.Fprintf(env.Out, "Copied %s, and reused %s without reading all of it. To check it, run tidemark backup verify.\n",
 				explain.Size(s.CopiedBytes), explain.Size(reused))
 		}
 	}

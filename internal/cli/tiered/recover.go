@@ -175,7 +175,8 @@ func plannedTopics(plan *ops.RecoveryPlan) (topics []*inventory.Topic) {
 
 func inPlaceSteps(plan *ops.RecoveryPlan) (lines []string) {
 	for _, p := range plan.InPlace {
-		lines = append(lines, fmt.Sprintf("Recover %s in place. Any records from offset %d on were not uploaded, and are lost.", p.ID(), p.End))
+		lines = append(lines, fmt.Sprintf("Recover %s in place. Any records from offset %d on were not uploaded, and are lost.",
+			p.ID(), p.End))
 	}
 	if len(plan.InPlace) > 0 {
 		lines = append(lines, "Rewind any share group that is beyond the recovered end.")
