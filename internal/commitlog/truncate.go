@@ -69,6 +69,33 @@ func (l *Log) TruncateTo(off model.Offset) (TruncateInfo, error) {
 	return info, nil
 }
 
+// StoredEndBelow returns the end offset with which the log would reopen after TruncateTo(off). No file holds the
+// log end, so this is the end of the last remaining batch. It is below off if off splits a batch or follows a gap.
+func (l *Log) StoredEndBelow(off model.Offset) (model.Offset, error) {
+	l.layoutMu.Lock()
+	defer l.layoutMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.writable(); err != nil {
+		return 0, err
+	}
+	v := l.segments()
+	if off < v[0].base || off < l.Start() {
+		return off, nil
+	}
+	s := v[floorSegment(v, off)]
+	cut, err := s.findCut(off)
+	if err != nil {
+		return 0, err
+	}
+	cut.next = s.base // makes rescanTail take the end from the batch headers, as at startup
+	rest, err := l.shortened(s, cut)
+	if err != nil {
+		return 0, err
+	}
+	return max(s.base+model.Offset(place(rest.tail.Load()).rel()), l.Start()), nil
+}
+
 // TruncateFullyAndStartAt drops everything: the log is then empty and begins
 // at off. Write the recovery point and log start checkpoints afterwards.
 func (l *Log) TruncateFullyAndStartAt(off model.Offset) error {

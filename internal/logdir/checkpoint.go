@@ -76,7 +76,7 @@ func (r *Replica) Rewind() error {
 }
 
 func (r *Replica) promised() model.Offset {
-	return max(r.P.HighWatermark(), model.Offset(r.missing.Load()))
+	return max(r.P.CheckpointOffset(), model.Offset(r.missing.Load()))
 }
 
 func (d *Dir) writeRecoveryPoints() {

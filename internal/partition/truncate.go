@@ -56,6 +56,7 @@ func (p *Partition) truncate(off model.Offset, why replica.Reason) error {
 		p.lso.Store(min(p.lso.Load(), int64(off)))
 		p.mu.Unlock()
 	}
+	p.expectTailGap(off, why)
 	// A follower may have adopted its leader's lower high watermark already, while its checkpoint has the old one.
 	if why == replica.ReasonMirrored && off < p.log.End() {
 		if err := p.rewind(); err != nil {
@@ -106,6 +107,7 @@ func (p *Partition) cutBelow() error {
 }
 
 func (p *Partition) publishTruncated(end model.Offset, why replica.Reason) {
+	p.limitTailGap(end)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.leo = end

@@ -195,7 +195,7 @@ func (b *broker) kill() {
 	if b.p != nil {
 		b.checkpoint.start = b.p.LogStart()
 		if b.c.w.chance(50) {
-			b.checkpoint.hw = b.p.HighWatermark()
+			b.checkpoint.hw = b.p.CheckpointOffset()
 		}
 		b.c.w.must(b.p.Close(false))
 	}
@@ -222,10 +222,6 @@ func (b *broker) apply(index int) {
 				TimestampBeforeMax: 1 << 50, TimestampAfterMax: 1 << 50},
 			LogOptions: commitlog.Options{FS: b.fs, Dir: "/t-0", Config: w.log, LogStart: b.checkpoint.start, Now: w.clock}})
 		w.must(err)
-		// A log that was truncated inside a compacted gap reopens at the end of its last batch.
-		if w.log.Compact && b.p.LogEnd() < b.checkpoint.hw {
-			b.diverged = true
-		}
 	}
 	s := partition.State{Leader: mp.Leader, LeaderEpoch: mp.LeaderEpoch, PartitionEpoch: mp.PartitionEpoch, Replicas: mp.Replicas,
 		ISR:    mp.ISR,
@@ -283,13 +279,13 @@ func (b *broker) Removing(_ *partition.Partition, off model.Offset, _ replica.Re
 func (b *broker) CutBelow(*partition.Partition) error { return nil }
 
 func (b *broker) Rewind() error {
-	b.checkpoint.hw = min(b.checkpoint.hw, b.p.HighWatermark())
+	b.checkpoint.hw = min(b.checkpoint.hw, b.p.CheckpointOffset())
 	return nil
 }
 
 // checkCheckpoint fails if a crash now would make a deliberate truncation look like a loss of committed records.
 func (b *broker) checkCheckpoint() {
-	if b.checkpoint.hw <= b.p.HighWatermark() {
+	if b.checkpoint.hw <= b.p.CheckpointOffset() {
 		b.diverged = false
 	}
 	if end := b.p.LogEnd(); b.checkpoint.hw > end && !b.diverged {
