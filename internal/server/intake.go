@@ -210,7 +210,7 @@ func (c *Conn) waitForMemory(more int, key int16) error {
 	if in.rank == 0 {
 		in.rank = m.rank(key == wire.KeyProduce, in.begun)
 	}
-	t := &turn{rank: in.rank, more: int64(more), ready: make(chan struct{})}
+	t := &turn{rank: in.rank, more: int64(more), broker: c.fromBroker(), ready: make(chan struct{})}
 	c.awaitsMemory.Store(true)
 	defer c.awaitsMemory.Store(false)
 	m.join(t)

@@ -80,6 +80,7 @@ type memoryShard struct {
 type turn struct {
 	rank   uint64
 	more   int64 // bytes that it asks for
+	broker bool  // only the limit applies to it, and not the node's total
 	beyond bool  // it may exceed the budget until its request is handled; valid after ready
 	ready  chan struct{}
 }
@@ -151,6 +152,7 @@ func (m *Memory) heldNow() int64 {
 
 // grantLocked gives memory to the first ones in the queue.
 func (m *Memory) grantLocked() {
+	m.grantBrokersLocked()
 	for len(m.mu.queue) > 0 {
 		t := m.mu.queue[0]
 		if !m.fits(m.heldNow() + t.more) {
@@ -163,6 +165,31 @@ func (m *Memory) grantLocked() {
 		m.removeLocked(t)
 		close(t.ready)
 	}
+}
+
+// grantBrokersLocked lets brokers on a client listener use the part of the limit that the node's total withholds
+// from clients, because replication ignores the total.
+func (m *Memory) grantBrokersLocked() {
+	if m.account.Fits(m.limit) {
+		return
+	}
+	for i := 0; i < len(m.mu.queue); {
+		t := m.mu.queue[i]
+		if !t.broker || m.heldNow()+t.more > m.limit {
+			i++
+			continue
+		}
+		m.held.Add(t.more)
+		m.removeLocked(t)
+		close(t.ready)
+	}
+}
+
+// fromBroker goes by the client ID of the previous request, because the current one has not been read yet.
+// A client that imitates a broker is still bound by the limit.
+func (c *Conn) fromBroker() bool {
+	id := c.lastClient.Load()
+	return id != nil && IsBrokerClientID(*id)
 }
 
 func (m *Memory) removeLocked(t *turn) bool {
@@ -251,7 +278,8 @@ func (m *Memory) serves(s *Server) {
 // that hold memory with requests that don't arrive or answers that aren't read.
 func (m *Memory) relieve() {
 	m.mu.Lock()
-	need := m.heldNow() - m.account.Lower(m.limit)
+	allowed := m.account.Lower(m.limit)
+	need := m.heldNow() - allowed
 	waited := len(m.mu.queue) > 0
 	if m.mu.watched = waited || need > 0 && m.answers.Load() > 0; !m.mu.watched {
 		m.mu.Unlock()
@@ -266,7 +294,11 @@ func (m *Memory) relieve() {
 	// A request that hardly arrives harms nobody until somebody waits. Answers that
 	// aren't read may exceed the budget with nobody in the queue.
 	var slow []holder
+	withinLimit := need <= m.limit-allowed
 	for _, c := range m.conns() {
+		if withinLimit && c.fromBroker() {
+			continue
+		}
 		if n := c.arrival.stalled(c.working); n > 0 && waited {
 			slow = append(slow, holder{c, int64(n), ErrMemory})
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/budget"
+	"tidemark/internal/wire"
 )
 
 func TestRequestsKeepHalfOfTheirLimitBeyondTheTotal(t *testing.T) {
@@ -24,5 +25,32 @@ func TestRequestsKeepHalfOfTheirLimitBeyondTheTotal(t *testing.T) {
 	m.add(0, -50)
 	if s := m.Stats(); s.Waiting != 0 {
 		t.Errorf("after a release: %+v", s)
+	}
+}
+
+func TestBrokersIgnoreTheTotal(t *testing.T) {
+	total := budget.NewTotal(0)
+	total.Open(budget.Use{Stored: true}).Observe(func() int64 { return 1 << 30 })
+	m := NewMemory(100, slog.New(slog.DiscardHandler))
+	m.CountIn(total.Open(budget.Use{Limit: 100}))
+	stopped := &Server{cfg: Config{Memory: m}, stop: make(chan struct{})} // its connections do not wait
+	close(stopped.stop)
+	gets := func(clientID string, bytes int) bool {
+		c := &Conn{srv: stopped}
+		c.lastClient.Store(&clientID)
+		_ = c.waitForMemory(bytes, wire.KeyFetch)
+		return c.in.held == bytes
+	}
+	if !gets("app", 60) || gets("app", 10) {
+		t.Fatalf("only one client may exceed the lowered limit: %+v", m.Stats())
+	}
+	waiting := &turn{more: 10, ready: make(chan struct{})}
+	m.join(waiting)
+	defer m.leave(waiting)
+	if !gets("broker-2-fetcher-0", 40) {
+		t.Error("a follower waits for the total")
+	}
+	if gets("broker-2-fetcher-0", 1) {
+		t.Error("a follower exceeds the limit")
 	}
 }
