@@ -34,6 +34,9 @@ type Use struct {
 	// Fixed marks a limit that is never lowered: one for replication, or one that the operator has set.
 	// Its memory still counts against the other limits.
 	Fixed bool
+	// LastResort marks stored state that evicts entries only near its own limit, so that a lower limit would turn
+	// evictions into lasting rejections. It is lowered only to what other stored state leaves of the usable memory.
+	LastResort bool
 }
 
 // Account is the part of one memory limit in a Total. A nil Account lowers nothing.
@@ -103,7 +106,10 @@ func (a *Account) Lower(limit int64) int64 {
 		return limit
 	}
 	left := a.total.limit
-	if a.use.Stored {
+	switch {
+	case a.use.LastResort:
+		left = a.total.limit / 3 * 4 // see NewTotal
+	case a.use.Stored:
 		left -= a.total.requestShare()
 	}
 	for _, other := range a.total.accounts() {

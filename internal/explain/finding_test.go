@@ -270,6 +270,10 @@ func TestExplain(t *testing.T) {
 			e.Nodes[2].StateLimits = []report.StateLimit{{Kind: report.ProducerState, Used: 9, Limit: 9, Rejected: 1}}
 		}, "STATE_MEMORY_FULL broker 2 warning: Broker 2 is rejecting new producers in partitions that have used up their share of " +
 			"tidemark.producer.state.max.bytes."},
+		{"a broker has no memory for more transactional IDs", threeByThree, func(e *Evidence) {
+			e.Nodes[2].StateLimits = []report.StateLimit{{Kind: report.TransactionState, Used: 9, Limit: 9, Rejected: 1, Lowered: true}}
+		}, "STATE_MEMORY_FULL broker 2 warning: Broker 2 is rejecting new transactional IDs of applications that have used up " +
+			"their share of what its total memory limit leaves of tidemark.transaction.state.max.bytes."},
 		{"a broker has as many as its settings allow", threeByThree, func(e *Evidence) {
 			e.Nodes[2].ConnectionLimits = []report.ConnectionLimit{{Side: "nodes", Setting: "max.connections", Open: 9, Most: 9}}
 		}, "CONNECTIONS_FULL broker 2 critical: Broker 2 is queueing new connections from other nodes: 9 are open, " +

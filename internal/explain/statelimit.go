@@ -18,13 +18,17 @@ func checkStateLimits(q *inquiry) {
 			setting := "tidemark." + l.Kind + ".state.max.bytes"
 			rejects := "new groups, members or offsets because of"
 			advice := "The broker's log names the group and the client. Stop that client and delete its unused groups"
-			if l.Kind == report.ProducerState {
+			switch l.Kind {
+			case report.ProducerState:
 				rejects = "new producers in partitions that have used up their share of"
 				advice = "The broker's log names the partition. Make its clients reuse their producers, lower producer.id.expiration.ms"
+			case report.TransactionState:
+				rejects = "new transactional IDs of applications that have used up their share of"
+				advice = "The broker's log names the application. Make it reuse its IDs, lower transactional.id.expiration.ms"
 			}
 			if l.Lowered {
 				rejects += " what its total memory limit leaves of"
-				advice = "Other state uses the memory; tidemark_memory_used_bytes shows which. Release that state, add memory"
+				advice += ", release other state (see tidemark_memory_used_bytes), add memory"
 			}
 			q.add(draft{Code: CodeStateMemoryFull, Severity: Warning, Culprit: brokerCulprit(id),
 				Sentence: fmt.Sprintf("%s is rejecting %s %s", q.nodeLabel(id), rejects, setting),

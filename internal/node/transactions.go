@@ -29,7 +29,7 @@ func (b *brokers) openTransactions(log *slog.Logger, trustedNow func() time.Time
 		NextProducerID: b.producers.Next, WriteOffsetsMarker: b.groups.WriteMarker, Dial: b.dialForTransactions,
 		Logger: log.With("logger", "transaction.coordinator"), TrustedNow: trustedNow,
 		StateAccount: b.budget.Total.Open(budget.Use{Name: "transaction-state", Limit: b.cfg.Transactions.Coordinator.StateBytes,
-			Stored: true, Fixed: b.cfg.Transactions.StateBytesSet}),
+			Stored: true, LastResort: true, Fixed: b.cfg.Transactions.StateBytesSet}),
 	})
 }
 

@@ -4,13 +4,14 @@ import "time"
 
 // The kinds of StateLimit.
 const (
-	GroupState    = "group"
-	ProducerState = "producer"
+	GroupState       = "group"
+	ProducerState    = "producer"
+	TransactionState = "transaction"
 )
 
 // StateLimit describes a limit on stored state at which a broker has recently rejected a request.
 type StateLimit struct {
-	Kind     string    `json:"kind"` // GroupState or ProducerState
+	Kind     string    `json:"kind"` // GroupState, ProducerState or TransactionState
 	Used     int64     `json:"used"` // bytes
 	Limit    int64     `json:"limit"`
 	Rejected int64     `json:"rejected"` // since startup

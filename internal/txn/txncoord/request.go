@@ -33,6 +33,7 @@ func (c *Coordinator) Init(r txn.Init, reply func(txn.Result)) {
 // reportOverBudget names the application, because its client only sees COORDINATOR_NOT_AVAILABLE.
 func (c *Coordinator) reportOverBudget(r txn.Init) {
 	c.stats.rejected.Add(1)
+	c.memory.lastRejected.Store(new(time.Now()))
 	if c.rejectedLog.allow() {
 		c.cfg.Logger.Warn("rejecting new transactional ids of an application that has too many; reuse ids, "+
 			"or raise tidemark.transaction.state.max.bytes"+c.cfg.StateAccount.Note(),
