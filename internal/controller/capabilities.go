@@ -52,8 +52,14 @@ func (c *Core) gateCapabilities(t *step) error {
 	if !slices.ContainsFunc(t.records, mayChangeUse) {
 		return nil
 	}
-	t.refresh()
+	t.markCapabilities()
 	return feature.CheckChange(c.view, t.img, c.cfg.NodeID)
+}
+
+// markCapabilities stores which capabilities are in use after the step's records. It refreshes the step's image.
+func (t *step) markCapabilities() {
+	t.refresh()
+	t.emit(feature.Marks(t.img)...)
 }
 
 // mayChangeUse keeps the cost of gateCapabilities off elections and ISR changes.

@@ -3,6 +3,7 @@ package controller
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"tidemark/internal/beat"
@@ -78,7 +79,8 @@ func (c *Core) rebase(img *metadata.Image) {
 
 // Activate begins a term on a committed image. Every unfenced broker gets a fresh
 // session, so a failover fences nobody by itself. The records, if any, must be
-// committed like those of a decision; they are the bootstrap of an empty log.
+// committed like those of a decision; they are the bootstrap of an empty log, or what
+// the previous controller left undone.
 func (c *Core) Activate(img *metadata.Image, epoch model.LeaderEpoch, env Env) []metadata.Record {
 	c.Resign()
 	c.active, c.activeSince, c.end = true, env.Now, env.NextOffset
@@ -101,7 +103,9 @@ func (c *Core) Activate(img *metadata.Image, epoch model.LeaderEpoch, env Env) [
 		return c.addOwnToOverlay(t)
 	}
 	if len(img.Features) > 0 {
-		return nil
+		t := c.begin(env)
+		t.markCapabilities() // the previous controller may have run Apache Kafka or an older release
+		return c.addOwnToOverlay(t)
 	}
 	t := c.begin(env)
 	t.emit(BootstrapRecords(c.cfg.Features, c.cfg.minISRDefault())...)
@@ -324,6 +328,9 @@ func (c *Core) addToOverlay(t *step) []metadata.Record {
 
 // addOwnToOverlay is addToOverlay for what nobody asked for: a tick, an activation.
 func (c *Core) addOwnToOverlay(t *step) []metadata.Record {
+	if slices.ContainsFunc(t.records, mayChangeUse) {
+		t.markCapabilities()
+	}
 	c.omitUnreadable(t)
 	if c.evidence == nil {
 		c.evidence = t.evidence

@@ -245,6 +245,9 @@ func TestMadeUpCapability(t *testing.T) {
 	g.want(g.addController(9, "this"), "")
 	g.want(g.configure("", featuretest.Config+"=true"), "")
 
+	if !has(g.img.ClusterConfigs(), "tidemark.capability."+featuretest.Name) {
+		t.Error("the capability is not marked as in use")
+	}
 	g.want(g.addBroker(3, "0.4"), "does not support teleportation")
 	g.want(g.addBroker(3, "kafka"), "does not support teleportation")
 	g.want(g.addController(9, "0.4"), "does not support teleportation")
@@ -258,4 +261,39 @@ func TestMadeUpCapability(t *testing.T) {
 
 	g.want(g.configure("", featuretest.Config), "")
 	g.want(g.addBroker(3, "0.4"), "")
+}
+
+func TestCapabilitiesInUseAreMarked(t *testing.T) {
+	g := newGated(t)
+	const tiers, unknown = "tidemark.capability." + metadata.TieredStorageFeature, "tidemark.capability.unknown"
+	wantMarked := func(key string, want bool) {
+		t.Helper()
+		if has(g.img.ClusterConfigs(), key) != want {
+			t.Fatalf("%s marked: want %t, got %v", key, want, g.img.ClusterConfigs())
+		}
+	}
+	g.want(g.enable("tiers"), "")
+	wantMarked(tiers, true)
+	g.want(g.configure("", tiers), "only the controller")
+
+	// An older controller drops the mark in a legacy AlterConfigs.
+	g.take([]metadata.Record{configRecord(placement.Resource, tiers, nil)})
+	g.failover()
+	wantMarked(tiers, true)
+	g.decide(&DeleteTopics{Topics: []TopicRef{{Name: "t"}}})
+	wantMarked(tiers, false)
+
+	// An older controller leaves the mark behind. It excludes no node.
+	g.take([]metadata.Record{configRecord(placement.Resource, tiers, new("tiered storage"))})
+	g.want(g.addBroker(3, "0.3"), "")
+	if err := feature.CheckKnown(g.img); err != nil {
+		t.Error(err)
+	}
+	g.take([]metadata.Record{configRecord(placement.Resource, unknown, new("something newer"))})
+	g.failover()
+	wantMarked(tiers, false)
+	wantMarked(unknown, true)
+	if _, err := feature.CheckRelease(g.img); err == nil || !strings.Contains(err.Error(), "something newer") {
+		t.Errorf("releasing a log with an unknown capability: %v", err)
+	}
 }

@@ -12,5 +12,6 @@
 //     decides which brokers may register.
 //
 // To add a capability, add a row to Capabilities. Where a request enables it, call Obstacle, so that the client
-// gets that request's own error, also in a dry run.
+// gets that request's own error, also in a dry run. Then regenerate the manual's tables with
+// go test ./internal/feature -update.
 package feature

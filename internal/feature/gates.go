@@ -119,6 +119,9 @@ func CheckVoter(img *metadata.Image, id model.BrokerID) error {
 
 // CheckRelease returns why Apache Kafka must not take over a metadata log, or else what it will ignore.
 func CheckRelease(img *metadata.Image) (warnings []string, err error) {
+	if err := CheckKnown(img); err != nil {
+		return nil, err
+	}
 	for _, u := range InUse(img) {
 		if u.InKafka {
 			continue

@@ -67,6 +67,8 @@ const (
 
 // stateConfigs is searched in order, so a name precedes a prefix that covers it.
 var stateConfigs = []StateConfig{
+	{Resource: onBrokers, Name: storedPrefix, Legacy: Ignore, Hint: "It is removed when the cluster stops using the feature."},
+
 	// The controller journals its moves and demotions itself.
 	{Resource: onBrokers, Name: placement.LedgerKey, NeedsAlter: true, Invalid: true, Visibility: Public, Legacy: Ignore},
 	{Resource: onBrokers, Name: placement.DegradedKey, NeedsAlter: true, Invalid: true, Visibility: Public, Legacy: Ignore,

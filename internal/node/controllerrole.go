@@ -46,6 +46,7 @@ func (n *Node) startController(nodeCtx context.Context) {
 		r.Features = append(r.Features, peer.Feature{Name: metadata.HandoverCapability, Max: 1})
 	}
 	go keepRegistered(ctx, q, r, n.registerController)
+	go n.checkOnceCaughtUp(ctx, q, r.Incarnation)
 	go func() {
 		<-q.Done()
 		cancel()

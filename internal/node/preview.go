@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/config"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/observer"
@@ -48,6 +49,9 @@ func (in *inspected) needsControllers(c *config.Config) bool {
 func checkCurrentMetadata(self preflight.Node, r preflight.Report, img *metadata.Image) error {
 	if what, remedy := unsupportedFeature(img); what != "" && self.HasReplicas() {
 		return fmt.Errorf("%s; no replica was changed. Lower the level: %s", what, remedy)
+	}
+	if err := feature.CheckKnown(img); err != nil {
+		return err
 	}
 	return preflight.Admit(self, r, img)
 }
