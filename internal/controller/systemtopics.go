@@ -64,3 +64,16 @@ func retainsAsMuch(now, next string) bool {
 	raised := wasSet && previous >= 0 && limit >= previous
 	return limit < 0 || raised
 }
+
+// Compacts reports whether compaction applies to a topic.
+func (d Defaults) Compacts(img *metadata.Image, topic string) bool {
+	return slices.Contains(setting.Members(d.Value(img, topic, CleanupPolicyConfig)), "compact")
+}
+
+// KeepsAllRecords reports whether neither compaction nor retention removes records of a topic.
+func (d Defaults) KeepsAllRecords(img *metadata.Image, topic string) bool {
+	ms, _ := parse(d.Value(img, topic, "retention.ms"))
+	bytes, _ := parse(d.Value(img, topic, "retention.bytes"))
+	expires := d.Deletes(img, topic) && (ms >= 0 || bytes >= 0)
+	return !expires && !d.Compacts(img, topic)
+}

@@ -90,6 +90,7 @@ const (
 	CodeDiskFilling            Code = "DISK_FILLING"
 	CodeInternalRetention      Code = "INTERNAL_TOPIC_RETENTION"
 	CodeSafetySuspended        Code = "SAFETY_RULES_SUSPENDED"
+	CodeFeatureUnsupported     Code = "FEATURE_UNSUPPORTED"
 	CodeShareStalled           Code = "SHARE_PARTITION_STALLED"
 	CodeShareBeyondEnd         Code = "SHARE_START_BEYOND_END"
 	CodeShareDeadLetters       Code = "SHARE_DEAD_LETTERS_FAILING"

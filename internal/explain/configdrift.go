@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	offsetsTopic   = "__consumer_offsets"
+	offsetsTopic   = model.OffsetsTopic
 	sessionTimeout = "broker.session.timeout.ms"
 	offsetsFactor  = "offsets.topic.replication.factor"
 	txnFactor      = "transaction.state.log.replication.factor"

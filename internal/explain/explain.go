@@ -123,7 +123,7 @@ var joinSymptoms = []func(*inquiry){
 var detectConditions = []func(*inquiry){
 	checkClientQuotas, checkClockSkew, checkTrustedTime, checkUncleanElections, checkLostRecords, checkRecreatedPartitions,
 	checkOlderDirectories, checkBestLogElections, checkTransactions, checkPartialCommits, checkTransactionFlushing,
-	checkSafetyRules, checkMinRacks,
+	checkSafetyRules, checkSystemTopicConfigs, checkCapabilities, checkMinRacks,
 	checkCrashLoops, checkSlowGroups, checkDiskSpace, checkInternalReplication, checkRackSpread, checkHotPartitions, checkEmptyBrokers,
 	checkStrays, checkThrottleConfigs, checkMinISR, checkLeaderBalance, checkCPU,
 	checkHTTPExposure, checkSuddenRetention, checkDeletedTopics,

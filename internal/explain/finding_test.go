@@ -36,7 +36,7 @@ func cluster(topics map[string][][]model.BrokerID) *Evidence {
 			t.Partitions = append(t.Partitions, &metadata.Partition{Replicas: r, ISR: r, Leader: r[0]})
 		}
 		img.Topics.ByName[name], img.Topics.ByID[t.ID] = t, t
-		compactIfInternal(img, name)
+		configureSystemTopic(img, name)
 	}
 	return e
 }
@@ -517,9 +517,15 @@ func TestScope(t *testing.T) {
 	}
 }
 
-// compactIfInternal configures an internal topic as brokers create it.
-func compactIfInternal(img *metadata.Image, topic string) {
-	if model.IsInternalTopic(topic) {
-		img.Configs[metadata.Resource{Type: metadata.TopicResource, Name: topic}] = map[string]string{"cleanup.policy": "compact"}
+// configureSystemTopic gives a system topic the configs with which brokers create it.
+func configureSystemTopic(img *metadata.Image, topic string) {
+	t, ok := model.LookupSystemTopic(topic)
+	if !ok {
+		return
 	}
+	configs := map[string]string{"retention.ms": "-1"}
+	if t.Compacted {
+		configs = map[string]string{"cleanup.policy": "compact"}
+	}
+	img.Configs[metadata.Resource{Type: metadata.TopicResource, Name: topic}] = configs
 }

@@ -3,7 +3,6 @@ package explain
 import (
 	"fmt"
 
-	"tidemark/internal/feature"
 	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -40,11 +39,6 @@ func checkMinRacks(q *inquiry) {
 			About:    Subject{Partition: p.TP},
 			Evidence: map[string]any{"topics": topicsAmong(relaxed)},
 			Advice:   "Restore the missing brokers. The rule returns for a topic once all its ISRs span enough racks."}, nil)
-	}
-	if n, found := feature.MinRacks.Lacking(q.Image, model.NoBroker); found && q.wholeCluster() {
-		why := feature.MinRacks.Describe(n)
-		q.add(draft{Code: CodeMinRacksUnenforced, Severity: Warning, Culprit: setting, Never: true,
-			Sentence: "min.insync.racks is set, but " + why, Advice: "Upgrade that node, or set min.insync.racks to 1."}, nil)
 	}
 	if len(capped) > 0 {
 		p := capped[0]

@@ -9,7 +9,6 @@ import (
 
 	"tidemark/internal/controller"
 	"tidemark/internal/diagnosis/report"
-	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
 )
@@ -171,18 +170,16 @@ func checkRackSpread(q *inquiry) {
 	}
 }
 
-// checkInternalReplication reports coordinators' topics that depend on a single broker.
+// checkInternalReplication reports system topics that depend on a single broker.
 func checkInternalReplication(q *inquiry) {
 	brokers := len(q.activeBrokers())
-	for _, t := range []struct{ name, users string }{
-		{offsetsTopic, "consumer groups"}, {metadata.TransactionStateTopic, "transactions"}, {metadata.ShareStateTopic, "share groups"},
-	} {
-		single := func(p Placed) bool { return p.TP.Topic == t.name && len(p.Replicas) == 1 }
+	for _, t := range model.SystemTopics {
+		single := func(p Placed) bool { return p.TP.Topic == t.Name && len(p.Replicas) == 1 }
 		if brokers > 1 && slices.ContainsFunc(q.partitions, single) {
-			q.addRisk(draft{Code: CodeInternalUnreplicated, Culprit: named(OfTopic, t.name), Never: true,
-				Sentence: fmt.Sprintf("Topic %s has only 1 replica, so %s fail whenever one broker is down", t.name, t.users),
+			q.addRisk(draft{Code: CodeInternalUnreplicated, Culprit: named(OfTopic, t.Name), Never: true,
+				Sentence: fmt.Sprintf("Topic %s has only 1 replica, so %s fail whenever one broker is down", t.Name, t.Users),
 				Advice:   "Raise its replication factor:",
-				Command:  fmt.Sprintf("tidemark topics alter %s %s --replication-factor %d", q.bootstrap(), t.name, min(brokers, 3))})
+				Command:  fmt.Sprintf("tidemark topics alter %s %s --replication-factor %d", q.bootstrap(), t.Name, min(brokers, 3))})
 		}
 	}
 }

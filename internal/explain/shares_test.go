@@ -24,6 +24,7 @@ func TestShareGroups(t *testing.T) {
 	withStateTopic := func(e *Evidence) {
 		topic := *e.Image.Topics.ByName["t"]
 		topic.Name, topic.ID = metadata.ShareStateTopic, model.TopicID{99}
+		configureSystemTopic(e.Image, topic.Name)
 		e.Image.Topics.ByName[topic.Name], e.Image.Topics.ByID[topic.ID] = &topic, &topic
 	}
 	fault := func(o report.ShareOperation, seconds, ago float64) func(*Evidence) {

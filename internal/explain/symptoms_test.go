@@ -88,7 +88,7 @@ func (e *Evidence) addTopic(name string, lists ...[]model.BrokerID) {
 	t := cluster(map[string][][]model.BrokerID{name: lists}).Image.Topics.ByName[name]
 	t.ID = model.TopicID{9, byte(len(e.Image.Topics.ByID))}
 	e.Image.Topics.ByName[name], e.Image.Topics.ByID[t.ID] = t, t
-	compactIfInternal(e.Image, name)
+	configureSystemTopic(e.Image, name)
 }
 
 func (e *Evidence) demote(phase health.Phase) {

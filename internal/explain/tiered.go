@@ -149,6 +149,9 @@ func (q *inquiry) tierFinding(g *tierGroup) draft {
 	cause, brokers := tierCauseOf(g.cause), nodeList("broker", g.brokers)
 	f := draft{Code: g.code, Severity: Warning, Culprit: named(OfStore, g.store), Since: &g.first.Since, Never: cause.lasting,
 		Advice: cause.advice, Evidence: map[string]any{"cause": g.cause, "message": g.first.Message, "brokers": g.brokers}}
+	if g.cause == "metadata" {
+		q.adviseOnCompactedMetadata(&f)
+	}
 	subject := brokers
 	if n := len(g.partitions); n > 0 {
 		f.About = Subject{Partitions: n, Partition: g.partitions[0]}

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/test/cluster"
 	"tidemark/test/level"
+	"tidemark/test/wait"
 )
 
 // New clusters have share groups, which 0.3 lacks.
@@ -32,6 +33,20 @@ func TestOlderControllerCannotJoinTheQuorum(t *testing.T) {
 	cluster.Run(t, "", "mirrors", "delete", "dr", "--yes", "--bootstrap-server", first.Addr())
 	cluster.Run(t, "", "quorum", "add", "2", "--yes", "--bootstrap-server", first.Addr())
 	awaitVoters(t, first.Addr(), 1, 2)
+
+	// Nothing keeps a voter from being downgraded, so explain must report it.
+	restart := func(program string) {
+		older.Stop()
+		older.Program = program
+		older.Start()
+	}
+	restart(cluster.Binary(t))
+	wait.For(t, healed, func() error {
+		_, err := cluster.TryRun(t, "", "features", "upgrade", "--feature", "share.version=1", "--bootstrap-server", first.Addr())
+		return err
+	})
+	restart(cluster.BuildRelease(t, cluster.ThirdRelease))
+	prints(t, first.Addr(), "explain", "The cluster uses share groups, but controller 2 runs an older Tidemark release")
 }
 
 func TestRemoteLogMetadataTopicRejectsCompaction(t *testing.T) {
