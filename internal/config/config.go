@@ -104,6 +104,8 @@ type Serving struct {
 type Topics struct {
 	AutoCreate bool              // auto.create.topics.enable
 	Defaults   map[string]string // topic config name -> value, from the broker's synonyms
+	Partitions int32             // num.partitions; 0 unless it is set
+	Replicas   int16             // default.replication.factor; 0 unless it is set
 }
 
 // Offsets holds the settings of __consumer_offsets.

@@ -209,6 +209,12 @@ func (c *Config) topics(v values) {
 		Static:            d,
 		GroupLimits:       groupLimits(v),
 	}
+	if _, given := v.set["num.partitions"]; given {
+		c.Topics.Partitions = c.Cluster.NumPartitions
+	}
+	if _, given := v.set["default.replication.factor"]; given {
+		c.Topics.Replicas = c.Cluster.ReplicationFactor
+	}
 }
 
 // groupLimits are the settings group.KIND.min.* and group.KIND.max.*.

@@ -266,7 +266,7 @@ func (b *brokers) register(id identity, o Options) {
 		Sessions: b.sessions, FetchMaxBytes: c.Serving.FetchMaxBytes, RackAware: c.Serving.RackAware,
 		Pipelining: c.Fetchers.Pipelining, Readers: b.readers, Slow: b.slow.Add, Missed: b.missed.Add,
 	})
-	create := cluster.NewCreator(b.forward, c.Topics.AutoCreate, offsetsTopic(c))
+	create := cluster.NewCreator(autoCreation{b.forward, c.Topics}, c.Topics.AutoCreate, offsetsTopic(c))
 	// Only FindCoordinator creates __transaction_state, because its existence enables transactions.
 	internal := cluster.NewCreator(b.forward, false, offsetsTopic(c), transactionStateTopic(c.Transactions), shareStateTopic(c.ShareState))
 	groups.Register(b.handlers, b.groups, b.broker.ClientView(), internal)

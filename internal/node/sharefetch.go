@@ -15,7 +15,8 @@ func (b *brokers) openSharePartitions(log *slog.Logger) {
 	c := b.cfg
 	b.shares = sharefetch.New(sharefetch.Config{
 		Self: c.NodeID, Settings: c.Groups.Share, Image: b.broker.Image, Partition: b.broker.PartitionByID,
-		Locate: sharecoord.Locate, Coordinator: b.shareState, CreateTopics: b.forward.CreateTopics, MaxBatchBytes: b.broker.MaxBatchBytes,
+		Locate: sharecoord.Locate, Coordinator: b.shareState,
+		CreateTopics: autoCreation{b.forward, c.Topics}.CreateTopics, MaxBatchBytes: b.broker.MaxBatchBytes,
 		Dial: func(ctx context.Context, id model.BrokerID) (sharefetch.Peer, error) {
 			return b.dialBroker(ctx, id, "share-partitions")
 		},
