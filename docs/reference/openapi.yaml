@@ -2029,6 +2029,10 @@ components:
           type:
             - array
             - "null"
+        settings:
+          anyOf:
+            - $ref: '#/components/schemas/explain.Settings'
+            - type: "null"
         shares:
           $ref: '#/components/schemas/explain.Shares'
         short:
@@ -2357,6 +2361,19 @@ components:
           type: string
         name:
           type: string
+      type: object
+    explain.Settings:
+      properties:
+        broker:
+          type: boolean
+        controller:
+          type: boolean
+        values:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
       type: object
     explain.ShareFault:
       properties:
@@ -3274,6 +3291,8 @@ components:
     ops.Config:
       properties:
         name:
+          type: string
+        note:
           type: string
         override:
           type: boolean

@@ -65,7 +65,7 @@ func hideMessage(e *report.Errors) { e.Message, e.Cause = "", report.Cause{} }
 // Node implements Source.
 func (s WithoutConfigValues) Node() *report.Node {
 	n := *s.Source.Node()
-	n.Configs, n.Errors = nil, edited(n.Errors, hideMessage)
+	n.Configs, n.Settings, n.Errors = nil, nil, edited(n.Errors, hideMessage)
 	return &n
 }
 

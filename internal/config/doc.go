@@ -21,7 +21,8 @@
 // To add a setting:
 //  1. Add its line to keys.tsv, or change its status to honoured.
 //  2. Read it into Config, usually in packages.go.
-//  3. Describe it in one line of gen/descriptions.txt, and run make generate.
+//  3. Check that the table in package effect gives it the role that reads it.
+//  4. Describe it in one line of gen/descriptions.txt, and run make generate.
 //
 // Invariants:
 //  1. A Config that Load returned is complete and within its ranges.

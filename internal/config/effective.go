@@ -1,11 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"tidemark/internal/effect"
 	"tidemark/internal/setting"
 )
 
@@ -15,7 +17,7 @@ type Effective struct {
 	Value string `json:"value"`
 	From  string `json:"from"`             // where the value was given, "default", or what it follows from
 	Hides bool   `json:"hidden,omitempty"` // the value is, or may be, a secret
-	Note  string `json:"note,omitempty"`   // why the setting has no effect, if so
+	Note  string `json:"note,omitempty"`   // why the setting has no effect, or when it has
 }
 
 // notes describe how settings that aren't honoured are treated.
@@ -46,7 +48,9 @@ func (c *Config) Effective() []Effective {
 		if !known {
 			_, _, k, known = scoped(name)
 		}
-		if e.Note = notes[k.Status]; !known {
+		known = known || dynamicOnly(name)
+		e.Note = cmp.Or(notes[k.Status], c.misplaced(name), readOnce(name))
+		if !known {
 			e.Note = "unknown"
 		}
 		if e.Hides = !known || k.Kind == setting.Password; e.Hides {
@@ -69,6 +73,9 @@ func (c *Config) Shareable() []Effective {
 		case e.Hides:
 		case asked != "":
 			e.Value = asked
+			if dynamicOnly(e.Name) {
+				e.Note = effect.Misplaced(e.Name, "VALUE", c.Roles())
+			}
 		case isURL && strings.ContainsAny(rest, "@?"):
 			e.Value, e.Hides = "", true
 		}

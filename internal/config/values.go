@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/effect"
 	"tidemark/internal/setting"
 )
 
@@ -199,9 +200,8 @@ func unknown(name string, s *Setting, ignored bool) (warning string, err error) 
 			s.From, name), nil
 	case strings.HasPrefix(name, providerPrefix):
 		return "", nil
-	case name == "min.insync.racks" || name == "min.insync.racks.relax.delay.ms": // all nodes must apply the same value
-		return fmt.Sprintf("%s: %s has no effect in a node's configuration; run: tidemark config set --cluster %[2]s=VALUE",
-			s.From, name), nil
+	case dynamicOnly(name):
+		return fmt.Sprintf("%s: %s has %s", s.From, name, effect.Misplaced(name, strings.TrimSpace(s.Value), effect.Roles{})), nil
 	}
 	if near := Nearest(name); near != "" {
 		return fmt.Sprintf("%s: unknown setting %s ignored; did you mean %s?", s.From, name, near), nil

@@ -121,6 +121,8 @@ var codeTable = []codeRow{
 	{code: CodeRegistrationRejected, traits: neverRootCause,
 		meaning: "a process cannot join: its node ID is in use, or its cluster ID or features do not match"},
 	{code: CodeConfigMismatch, traits: neverRootCause, meaning: "a setting, a listener or the use of racks differs between brokers"},
+	{code: CodeSettingIneffective, traits: neverRootCause,
+		meaning: "a value in a node's configuration [has no effect there](../operations/configure.md#where-a-setting-takes-effect)"},
 	{code: CodeCoordinatorUnavailable, traits: harmsClients | neverRootCause,
 		meaning: "groups or transactions have no coordinator, for example because its topic cannot be created"},
 	{code: CodeDiskStalled, traits: unrelatedToRestart, meaning: "reads or writes in a log or metadata directory do not complete"},
@@ -184,6 +186,8 @@ var codeTable = []codeRow{
 	{code: CodeMirrorLateWrites, meaning: "the source has records beyond the point of a promotion or failover"},
 	{code: CodeRackShared, meaning: "replicas of a partition share a rack although another rack has none"},
 	{code: CodeInternalUnreplicated, meaning: "an internal topic or `__remote_log_metadata` has only one replica"},
+	{code: CodeFewerReplicas, traits: neverRootCause,
+		meaning: "a topic has fewer replicas than the brokers' `default.replication.factor`"},
 	{code: CodeStrayReplicas,
 		meaning: "a log directory has [stray replicas](../operations/startup-checks.md#stray-replicas); a warning if their partitions " +
 			"are empty on that broker"},

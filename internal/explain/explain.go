@@ -127,7 +127,7 @@ var detectConditions = []func(*inquiry){
 	checkCrashLoops, checkSlowGroups, checkDiskSpace, checkInternalReplication, checkRackSpread, checkHotPartitions, checkEmptyBrokers,
 	checkStrays, checkThrottleConfigs, checkMinISR, checkLeaderBalance, checkCPU,
 	checkHTTPExposure, checkSuddenRetention, checkDeletedTopics,
-	checkSlowLookups,
+	checkSlowLookups, checkSettingEffects, checkDefaultReplication,
 }
 
 // joinFindings merges findings about clients into the finding that explains their behaviour.

@@ -163,7 +163,7 @@ func (f *Finding) HideConfigValues() {
 	for _, key := range []string{"changed", "values", "message"} {
 		delete(f.Evidence, key)
 	}
-	if f.Code == CodeConfigMismatch {
+	if f.Code == CodeConfigMismatch || f.Code == CodeSettingIneffective || f.Code == CodeFewerReplicas {
 		f.Command = ""
 	}
 }

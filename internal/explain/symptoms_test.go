@@ -436,6 +436,7 @@ func TestRisks(t *testing.T) {
 			for i, name := range names {
 				e.Image.Brokers[model.BrokerID(i+1)].Rack = name
 			}
+			e.Nodes[1].Configs[defaultFactor] = "2"
 			e.addTopic("pair", []model.BrokerID{1, 2})
 		}
 	}

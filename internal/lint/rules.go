@@ -14,7 +14,7 @@ const modulePath = "tidemark"
 // is itself a violation.
 var layers = map[string]int{
 	"model": 0, "record": 0, "setting": 0, "invariants": 0, "beat": 0, "coreio": 0, "legible": 0,
-	"pattern": 0, "budget": 2, "mask": 1, "feature": 1,
+	"pattern": 0, "budget": 2, "mask": 1, "feature": 1, "effect": 1,
 	"acl": 1, "replica": 1, "producer": 1, "group": 1, "txn": 1, "metadata": 1, "controller": 1, "explain": 1, "quota": 1,
 	"diagnosis/forecast": 1,
 	"placement":          1,
@@ -51,6 +51,7 @@ var rooms = []string{"api", "auth", "diagnosis", "tier", "mirror", "share", "txn
 // sameLayer lists, for layers in which packages may import each other, what each may import.
 var sameLayer = map[string][]string{
 	"mask":     {"acl", "metadata"},
+	"effect":   {"metadata"},
 	"feature":  {"health", "metadata", "mirror", "placement"},
 	"producer": {}, "recovery": {"metadata"}, "placement": {"metadata", "health"}, "replica": {"health", "pipeline"},
 	"controller": {"feature", "health", "metadata", "placement", "recovery", "quota", "acl", "mirror"}, "acl": {"metadata"},
@@ -89,7 +90,7 @@ var sameLayer = map[string][]string{
 	"backup": {"ops"}, "mirror/metasync": {"ops"},
 	"node": {"config", "console", "mirror/metasync", "ops"},
 	"cli":  {"backup", "config", "console", "mirror/metasync", "node", "ops"}, "console": {"ops"},
-	"explain": {"feature", "health", "pipeline", "placement", "metadata", "recovery", "replica", "controller", "trustedtime",
+	"explain": {"effect", "feature", "health", "pipeline", "placement", "metadata", "recovery", "replica", "controller", "trustedtime",
 		"diagnosis/replicastate", "diagnosis/report", "mirror"},
 	"diagnosis/replicastate": {"replica", "pipeline"},
 	"diagnosis/report":       {"diagnosis/replicastate", "health", "pipeline", "recovery", "trustedtime", "mirror"},

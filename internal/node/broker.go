@@ -277,7 +277,7 @@ func (b *brokers) register(id identity, o Options) {
 	txn.Register(b.handlers, txn.Options{Coordinator: b.txns, IDs: b.producers, View: b.broker, OffsetsPartitions: c.Offsets.Partitions})
 	settings := configs.Options{Self: c.NodeID, View: b.broker, Static: staticSettings{c, b.guards.certs},
 		Defaults: controller.Defaults{Node: c.NodeID, Static: c.Topics.Defaults}, Loggers: o.Loggers, Cordons: b.broker,
-		RequestLog: o.requestLog}
+		RequestLog: o.requestLog, Caveat: c.Caveat}
 	configs.RegisterDescribeConfigs(b.handlers, settings)
 	cluster.RegisterDescribeTopicPartitions(b.handlers, b.broker.ClientView())
 	data.RegisterAlterReplicaLogDirs(b.handlers, b.broker)

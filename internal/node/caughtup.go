@@ -22,6 +22,10 @@ func (n *Node) checkOnceCaughtUp(ctx context.Context, q *quorum.Node, incarnatio
 	}
 	if err := feature.CheckKnown(q.Image()); err != nil {
 		n.fail(err)
+		return
+	}
+	if !n.o.Config.Broker { // a broker warns once it is unfenced
+		n.warnOfUnappliedSettings(q.Image())
 	}
 }
 

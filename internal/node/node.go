@@ -160,6 +160,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 		MetadataDir: c.MetadataDir, OwnChanges: n.ownChanges,
 		DirPaths: c.LogDirs, Sockets: n.o.dial.sockets, Pauses: n.o.pauses, Clock: n.o.clock,
 		Budget: n.o.budget, RequestLog: n.o.requestLog, Denials: n.o.denials, ExposedHTTP: httpExposure(c),
+		Chosen:        &report.Settings{Broker: c.Broker, Controller: c.Controller, Values: c.Chosen()},
 		Derived:       map[string]string{"transaction.state.log.replication.factor": fmt.Sprint(c.Transactions.Replicas)},
 		Dial:          n.o.dial.toBroker(fmt.Sprintf("broker-%d-state", c.NodeID), 0),
 		ToControllers: n.o.dial.toController(fmt.Sprintf("node-%d-state", c.NodeID), 0), Certificates: n.certs.list,
@@ -298,6 +299,7 @@ func (n *Node) serve(ctx context.Context) error {
 		for _, s := range n.servers {
 			s.Start()
 		}
+		n.warnOfUnappliedSettings(n.brk.observer.Image())
 		close(n.serving)
 		go n.brk.warnUnsecuredControllers(ctx, n.o.Log.With("logger", "config"))
 		n.o.Log.Info("serving clients", "broker", n.o.Config.NodeID, "epoch", n.brk.lifecycle.Epoch(), "after",

@@ -4,6 +4,7 @@ import (
 	"tidemark/internal/api/configs"
 	"tidemark/internal/api/security"
 	"tidemark/internal/config"
+	"tidemark/internal/metadata"
 	"tidemark/internal/setting"
 	"tidemark/internal/status"
 )
@@ -61,4 +62,11 @@ func (s staticSettings) Changed(dynamic map[string]string) error {
 type rotationGuards struct {
 	certs *certificates
 	scram security.ScramGuard
+}
+
+// warnOfUnappliedSettings logs the settings that the metadata overrides for good.
+func (n *Node) warnOfUnappliedSettings(img *metadata.Image) {
+	for _, warning := range n.o.Config.MetadataWarnings(img) {
+		n.o.Log.With("logger", "config").Warn(warning)
+	}
 }

@@ -11,11 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/acl"
+	"tidemark/internal/effect"
+	"tidemark/internal/legible"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"tidemark/internal/acl"
-	"tidemark/internal/legible"
 )
 
 // ConfigResource is something that has dynamic configs.
@@ -89,6 +90,8 @@ type Config struct {
 	Override  bool    `json:"override"` // set dynamically on this resource
 	ReadOnly  bool    `json:"readOnly"`
 	Sensitive bool    `json:"sensitive"`
+	// Note says why the value in the broker's own configuration is not in effect.
+	Note string `json:"note,omitempty"`
 
 	inherited *string // the value without the override, if known
 }
@@ -110,12 +113,14 @@ func (a *Admin) Configs(ctx context.Context, r ConfigResource) (map[string]Confi
 	}
 	out := map[string]Config{}
 	for _, q := range queries {
-		described, err := a.DescribeConfigs(ctx, q)
+		described, err := a.describeConfigs(ctx, []ConfigResource{q}, true)
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range described[q] {
-			out[c.Name] = r.config(c)
+			config := r.config(c)
+			config.Note = cmp.Or(noteOf(c), out[c.Name].Note)
+			out[c.Name] = config
 		}
 	}
 	return out, nil
@@ -126,10 +131,22 @@ type ConfigEntry = kmsg.DescribeConfigsResponseResourceConfig
 
 // DescribeConfigs returns the entries of each resource, sorted by name.
 func (a *Admin) DescribeConfigs(ctx context.Context, resources ...ConfigResource) (map[ConfigResource][]ConfigEntry, error) {
+	return a.describeConfigs(ctx, resources, false)
+}
+
+func noteOf(c ConfigEntry) string {
+	if c.Documentation == nil || !strings.HasPrefix(*c.Documentation, effect.DocPrefix) {
+		return ""
+	}
+	return strings.TrimPrefix(*c.Documentation, effect.DocPrefix)
+}
+
+func (a *Admin) describeConfigs(ctx context.Context, resources []ConfigResource, documented bool) (
+	map[ConfigResource][]ConfigEntry, error) {
 	out := map[ConfigResource][]ConfigEntry{}
 	for batch := range slices.Chunk(resources, batchSize) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
-		req.IncludeSynonyms = true
+		req.IncludeSynonyms, req.IncludeDocumentation = true, documented
 		for _, r := range batch {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: r.kind, ResourceName: r.name})
 		}

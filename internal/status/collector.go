@@ -58,6 +58,8 @@ type Options struct {
 	Settings        []Setting // that the node was started with
 	// Plain tells that a setting's values are numbers or switches, which hold no secret.
 	Plain func(setting string) bool
+	// Chosen is sent in every report.
+	Chosen *report.Settings
 	// Derived has the effective values of configs whose default depends on other settings.
 	Derived     map[string]string
 	MetadataDir string

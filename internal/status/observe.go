@@ -40,7 +40,7 @@ func (c *Collector) observe(parts *Parts, out *report.Node) {
 	}
 	probes.Go(func() { out.Heard = c.heard(parts) })
 
-	out.Started, out.Configs = c.o.Started, c.compared
+	out.Started, out.Configs, out.Settings = c.o.Started, c.compared, c.o.Chosen
 	if leader := parts.controllerState(img).Leader; leader != model.NoBroker {
 		out.Controller = &leader
 	}

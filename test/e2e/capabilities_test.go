@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -14,7 +15,8 @@ func TestOlderControllerCannotJoinTheQuorum(t *testing.T) {
 	level.Long(t)
 	roles := []string{"broker,controller", "controller"}
 	c := cluster.New(t, cluster.Options{Nodes: 2, Unformatted: true, Start: func(*cluster.Node) bool { return false },
-		Roles: func(id int) string { return roles[id-1] }})
+		Settings: []string{"default.replication.factor=1", "min.insync.replicas=1"},
+		Roles:    func(id int) string { return roles[id-1] }})
 	start := func(n *cluster.Node, flag string) {
 		cluster.Run(t, "", "storage", "format", "--config", n.Properties, "--cluster-id", c.ClusterID, flag)
 		n.Start()
@@ -27,9 +29,22 @@ func TestOlderControllerCannotJoinTheQuorum(t *testing.T) {
 
 	older.Program = cluster.BuildRelease(t, cluster.ThirdRelease)
 	start(older, "--no-initial-controllers")
-	prints(t, first.Addr(), "quorum add 2 --yes", "controller 2 runs an older Tidemark release, which does not support share groups")
+	rejected := func(text string) {
+		t.Helper()
+		wait.For(t, healed, func() error {
+			out, err := cluster.TryRun(t, "", "quorum", "add", "2", "--yes", "--bootstrap-server", first.Addr())
+			if err == nil {
+				t.Fatalf("the older controller became a voter:\n%s", out)
+			}
+			if !strings.Contains(out, text) {
+				return errors.New(out)
+			}
+			return nil
+		})
+	}
+	rejected("controller 2 runs an older Tidemark release, which does not support share groups")
 	cluster.Run(t, "", "features", "downgrade", "--feature", "share.version=0", "--yes", "--bootstrap-server", first.Addr())
-	prints(t, first.Addr(), "quorum add 2 --yes", "the cluster uses cluster mirrors (mirror dr)")
+	rejected("the cluster uses cluster mirrors (mirror dr)")
 	cluster.Run(t, "", "mirrors", "delete", "dr", "--yes", "--bootstrap-server", first.Addr())
 	cluster.Run(t, "", "quorum", "add", "2", "--yes", "--bootstrap-server", first.Addr())
 	awaitVoters(t, first.Addr(), 1, 2)

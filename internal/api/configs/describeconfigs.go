@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/controller"
 	"tidemark/internal/diagnosis/requestlog"
+	"tidemark/internal/effect"
 	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -56,6 +57,8 @@ type Options struct {
 	Static StaticConfig
 	// Defaults give the values of topics without an override.
 	Defaults controller.Defaults
+	// Caveat returns why a static setting is not in effect, or "". It may be nil.
+	Caveat func(img *metadata.Image, name string) string
 	// Loggers may be nil: then there is nothing to show or to change.
 	Loggers Loggers
 	// RequestLog is switched by the level of its logger; it may be nil.
@@ -234,9 +237,22 @@ func (a *describeConfigsAPI) topic(img *metadata.Image, topic string) []configEn
 			e.synonyms = slices.Insert(e.synonyms, 0, configSynonym{def.Name, own, kmsg.ConfigSourceDynamicTopicConfig})
 		}
 		e.value, e.source = &value, sourceOf(e.synonyms)
+		if e.source == kmsg.ConfigSourceStaticBrokerConfig {
+			a.addCaveat(img, &e, e.synonyms[0].name)
+		}
 		out = append(out, e)
 	}
 	return out
+}
+
+// addCaveat replaces an entry's documentation if the node's configuration sets name without effect.
+func (a *describeConfigsAPI) addCaveat(img *metadata.Image, e *configEntry, name string) {
+	if a.Caveat == nil {
+		return
+	}
+	if why := a.Caveat(img, name); why != "" {
+		e.doc = effect.DocPrefix + why
+	}
 }
 
 // asksOpenly reports whether hidden settings are to be shown.
@@ -271,6 +287,7 @@ func (a *describeConfigsAPI) broker(img *metadata.Image, open bool) []configEntr
 		default:
 			e.value = cmp.Or(s.given(), s.byDefault())
 		}
+		a.addCaveat(img, &e, name)
 		out = append(out, e)
 	}
 	return out

@@ -113,6 +113,9 @@ func Renews(name string) bool {
 // Idle says why a broker setting that can be changed has no effect, or "".
 func Idle(name string) string { return cmp.Or(idle[name], idleSecurity[name]) }
 
+// IsDynamic reports whether a broker setting can change without a restart, if only with a listener's prefix.
+func IsDynamic(name string) bool { return dynamicSetting(name) || slices.Contains(renewable, name) }
+
 func dynamicSetting(name string) bool {
 	_, inherited := synonymOf(name)
 	_, throttle := throttles[name]

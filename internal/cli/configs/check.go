@@ -4,15 +4,18 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
-
-	"github.com/spf13/cobra"
 
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/config"
+	"tidemark/internal/effect"
+	"tidemark/internal/legible"
 	"tidemark/internal/node"
+
+	"github.com/spf13/cobra"
 )
 
 // New returns the config command.
@@ -80,7 +83,7 @@ func check(env command.Env, f flags.ServerConfig, file string) (CheckResult, err
 		return v, err
 	}
 	v.OK, v.Settings = true, c.Effective()
-	v.Warnings = append(append(v.Warnings, c.Warnings...), notes...)
+	v.Warnings = append(v.Warnings, slices.Concat(c.Warnings, c.RoleWarnings(), notes)...)
 	return v, nil
 }
 
@@ -114,6 +117,11 @@ func printCheckResult(env command.Env, v CheckResult) error {
 	many := ""
 	if n := len(v.Warnings); n > 0 {
 		many = fmt.Sprintf(", with %d warning%s", n, strings.Repeat("s", min(n-1, 1)))
+	}
+	for _, s := range v.Settings {
+		if effect.Of(s.Name).Reader == effect.NoNode {
+			many += "; " + legible.Line(s.Name) + " has no effect in it"
+		}
 	}
 	_, err := fmt.Fprintf(env.Out, "%s is valid%s\n", filepath.Base(v.File), many)
 	return err

@@ -6,15 +6,16 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"tidemark/internal/cli/change"
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
+	"tidemark/internal/legible"
 	"tidemark/internal/ops"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // scopeFlags select the resource whose configs a command reads or changes.
@@ -91,6 +92,11 @@ dynamic value is read from the live broker with the lowest ID.`,
 			}
 			if f.Output == "json" {
 				return output.JSON(env.Out, list)
+			}
+			for _, c := range list {
+				if c.Note != "" {
+					env.Warnf("the broker's static %s has %s", legible.Line(c.Name), legible.Line(c.Note))
+				}
 			}
 			if len(list) == 0 {
 				fmt.Fprintf(env.Err, "%v has no dynamic overrides; --all shows the inherited values\n", r)

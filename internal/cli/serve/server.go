@@ -5,15 +5,16 @@ import (
 	"errors"
 	"log/slog"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
-
-	"github.com/spf13/cobra"
 
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/legible"
 	"tidemark/internal/node"
+
+	"github.com/spf13/cobra"
 )
 
 // startedLine has the two phrases that Testcontainers' modules and scripts wait for in a broker's log.
@@ -63,7 +64,7 @@ func runServer(ctx context.Context, env command.Env, file string, f serverFlags)
 	if err != nil {
 		return err
 	}
-	for _, w := range cfg.Warnings {
+	for _, w := range slices.Concat(cfg.Warnings, cfg.RoleWarnings()) {
 		log.Warn(w)
 	}
 	if idle := cfg.Idle(); len(idle) > 0 {

@@ -46,6 +46,8 @@ type Observations struct {
 	// SuspendedSince is when the broker stopped serving because it was superseded or demoted while stalled.
 	SuspendedSince time.Time `json:"suspendedSince,omitzero"`
 
+	// Settings is nil in the reports of releases up to 0.4.
+	Settings *Settings `json:"settings,omitempty"`
 	// Configs has the static values of ComparedConfigs.
 	Configs  map[string]string `json:"configs,omitempty"`
 	Changes  []OwnChange       `json:"changes,omitempty"`

@@ -1,0 +1,72 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"strings"
+	"testing"
+
+	"tidemark/internal/effect"
+	"tidemark/internal/metadata"
+)
+
+// A setting that reaches only the controller's part of Config must not be declared as the brokers', and the reverse.
+func TestDeclaredReadersMatchTheWiring(t *testing.T) {
+	parts := func(c *Config) (broker, controller []any) {
+		cluster := c.Cluster
+		cluster.Static, cluster.GroupLimits = nil, nil // copies of whole families, of which the controller reads a few
+		return []any{c.Replicas, c.Fetchers, c.Lifecycle, c.Groups, c.Serving, c.Offsets, c.Transactions, c.ShareState},
+			[]any{cluster, c.Quorum, c.Quotas.Mutations, c.FastFailureDetection}
+	}
+	base, err := loadSingleNode("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	brokerBefore, controllerBefore := parts(base)
+	for _, k := range Keys() {
+		if k.Status != Honoured || !Plain(k.Name) {
+			continue
+		}
+		for _, value := range candidates(k) {
+			c, err := loadSingleNode(k.Name + "=" + value)
+			if err != nil {
+				continue
+			}
+			broker, controller := parts(c)
+			reader := effect.Of(k.Name).Reader
+			if reader == effect.Controllers && !reflect.DeepEqual(broker, brokerBefore) {
+				t.Errorf("brokers read %s", k.Name)
+			}
+			if reader == effect.Brokers && !reflect.DeepEqual(controller, controllerBefore) {
+				t.Errorf("controllers read %s", k.Name)
+			}
+		}
+	}
+}
+
+func TestChosenSettingsHaveNoSecrets(t *testing.T) {
+	c, err := loadSingleNode("delegation.token.secret.key=a\nlog.token=b\nbroker.rack=c\nnum.partitions=5\ndelete.topic.enable=true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := c.Chosen()
+	maps.DeleteFunc(got, func(name, _ string) bool { return c.Settings[name].From == "--standalone" })
+	if !maps.Equal(got, map[string]string{"num.partitions": "5"}) || len(c.RoleWarnings()) > 0 {
+		t.Errorf("chosen %v, warnings %q", got, c.RoleWarnings())
+	}
+}
+
+func TestWarningNeverAdvisesALowerMinimum(t *testing.T) {
+	c, err := loadSingleNode("min.insync.replicas=2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for stored, ending := range map[string]string{"1": "--cluster min.insync.replicas=2]", "2": "[]", "3": "in effect is 3]"} {
+		img := metadata.Empty()
+		img.Configs[metadata.Resource{Type: metadata.BrokerResource}] = map[string]string{"min.insync.replicas": stored}
+		if got := fmt.Sprint(c.MetadataWarnings(img)); !strings.HasSuffix(got, ending) {
+			t.Errorf("with %s stored: %s", stored, got)
+		}
+	}
+}

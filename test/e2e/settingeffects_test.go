@@ -1,0 +1,93 @@
+package e2e
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/explain"
+	"tidemark/test/cluster"
+	"tidemark/test/level"
+	"tidemark/test/wait"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The production checklist's values are in the brokers' files, but not in the dedicated controller's.
+func TestSettingsTakeEffectOrSaySo(t *testing.T) {
+	level.Integration(t)
+	roles := []string{"controller", "broker", "broker", "broker"}
+	c := cluster.New(t, cluster.Options{Nodes: 4, Static: true, Roles: func(id int) string { return roles[id-1] },
+		Start: func(*cluster.Node) bool { return false }})
+	controller, broker := c.Node(1), c.Node(2)
+	checklist := []string{"default.replication.factor=3", "num.partitions=5", "min.insync.replicas=2", "delete.topic.enable=false"}
+	for _, n := range c.Nodes {
+		file, err := os.ReadFile(n.Properties)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := regexp.MustCompile(`(?m)^(default.replication.factor|min.insync.replicas)=.*\n`).ReplaceAllString(string(file), "")
+		if n != controller {
+			text += strings.Join(checklist, "\n") + "\nmin.insync.racks=2\n"
+		}
+		n.Rewrite(text)
+		n.Start()
+	}
+	for _, n := range c.Nodes {
+		n.WaitReady()
+	}
+	logs := func(n *cluster.Node, text string) {
+		t.Helper()
+		wait.Until(t, healed, text, func() bool { return strings.Contains(n.LogTail(1000), text) })
+	}
+
+	client := cluster.Client(t, broker.Addr(), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(100))
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "auto"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	var partitions kadm.PartitionDetails
+	wait.Until(t, healed, "the topic's metadata", func() bool {
+		topics, _ := kadm.NewClient(client).ListTopics(t.Context())
+		partitions = topics["auto"].Partitions
+		return len(partitions) > 0
+	})
+	if len(partitions) != 5 || partitions.NumReplicas() != 3 {
+		t.Fatalf("the topic has %d partition(s) with %d replica(s)", len(partitions), partitions.NumReplicas())
+	}
+
+	const (
+		creation = "default.replication.factor has no effect on the default of CreateTopics requests"
+		deletion = "delete.topic.enable has no effect on this node; set it in the controllers' configuration"
+		racks    = "tidemark config set --cluster min.insync.racks=2"
+		minISR   = "the value in effect is 1; to apply it, run: tidemark config set --cluster min.insync.replicas=2"
+	)
+	checked := cluster.Run(t, "", "config", "check", broker.Properties)
+	for _, text := range []string{creation, deletion, racks} {
+		logs(broker, text)
+		if !strings.Contains(checked, text) || !strings.Contains(checked, "min.insync.racks has no effect in it") {
+			t.Errorf("config check lacks %q:\n%s", text, checked)
+		}
+	}
+	logs(broker, minISR)
+	prints(t, broker.Addr(), "config get delete.topic.enable", deletion)
+	prints(t, broker.Addr(), "config get --cluster -o json", minISR)
+	prints(t, broker.Addr(), "config get --broker 2 min.insync.racks", racks)
+	awaitRisk(t, broker, explain.CodeSettingIneffective, "setting delete.topic.enable", "differs on node 1")
+	awaitRisk(t, broker, explain.CodeSettingIneffective, "setting default.replication.factor", "CreateTopics")
+
+	cluster.Run(t, "", "topics", "create", "orders", "--bootstrap-server", broker.Addr())
+	applyAdvice(t, broker, awaitRisk(t, broker, explain.CodeFewerReplicas, "topic orders", "1 topic has"))
+
+	// With the values in every file, only those remain that a restart cannot apply.
+	reconfigure(t, controller, checklist...)
+	logs(controller, minISR)
+	for _, name := range []string{"min.insync.replicas", "min.insync.racks"} {
+		applyAdvice(t, broker, awaitRisk(t, broker, explain.CodeSettingIneffective, "setting "+name, "is not in effect"))
+	}
+	awaitDiagnosis(t, c.Nodes[1:2], "every setting in effect", func(a explain.Answer) bool {
+		return !slices.ContainsFunc(a.Findings, func(f explain.Finding) bool { return f.Code == explain.CodeSettingIneffective })
+	})
+}
