@@ -264,34 +264,39 @@ func TestMadeUpCapability(t *testing.T) {
 }
 
 func TestCapabilitiesInUseAreMarked(t *testing.T) {
+	featuretest.Add(t)
 	g := newGated(t)
-	const tiers, unknown = "tidemark.capability." + metadata.TieredStorageFeature, "tidemark.capability.unknown"
+	g.want(g.addBroker(1, "this"), "")
+	g.want(g.addBroker(2, "this"), "")
+	const known, unknown = "tidemark.capability." + featuretest.Name, "tidemark.capability.unknown"
 	wantMarked := func(key string, want bool) {
 		t.Helper()
 		if has(g.img.ClusterConfigs(), key) != want {
 			t.Fatalf("%s marked: want %t, got %v", key, want, g.img.ClusterConfigs())
 		}
 	}
-	g.want(g.enable("tiers"), "")
-	wantMarked(tiers, true)
-	g.want(g.configure("", tiers), "only the controller")
+	g.want(g.enable("mirrors"), "")
+	wantMarked("tidemark.capability."+mirror.Capability, false)
+	g.want(g.configure("", featuretest.Config+"=true"), "")
+	wantMarked(known, true)
+	g.want(g.configure("", known), "only the controller")
 
 	// An older controller drops the mark in a legacy AlterConfigs.
-	g.take([]metadata.Record{configRecord(placement.Resource, tiers, nil)})
+	g.take([]metadata.Record{configRecord(placement.Resource, known, nil)})
 	g.failover()
-	wantMarked(tiers, true)
-	g.decide(&DeleteTopics{Topics: []TopicRef{{Name: "t"}}})
-	wantMarked(tiers, false)
+	wantMarked(known, true)
+	g.want(g.configure("", featuretest.Config), "")
+	wantMarked(known, false)
 
 	// An older controller leaves the mark behind. It excludes no node.
-	g.take([]metadata.Record{configRecord(placement.Resource, tiers, new("tiered storage"))})
-	g.want(g.addBroker(3, "0.3"), "")
+	g.take([]metadata.Record{configRecord(placement.Resource, known, new("teleportation"))})
+	g.want(g.addBroker(3, "0.4"), "")
 	if err := feature.CheckKnown(g.img); err != nil {
 		t.Error(err)
 	}
 	g.take([]metadata.Record{configRecord(placement.Resource, unknown, new("something newer"))})
 	g.failover()
-	wantMarked(tiers, false)
+	wantMarked(known, false)
 	wantMarked(unknown, true)
 	if _, err := feature.CheckRelease(g.img); err == nil || !strings.Contains(err.Error(), "something newer") {
 		t.Errorf("releasing a log with an unknown capability: %v", err)

@@ -286,7 +286,7 @@ func TestRelaxAndReturn(t *testing.T) {
 	s.want(s.configure("new", "min.insync.racks.relax=false"), "")
 	s.is("new", "isr=[1 3] elr=[] racks=3")
 	s.decide(&DeleteTopics{Topics: []TopicRef{{Name: "u"}}})
-	if s.pass(2 * time.Second); len(s.img.ClusterConfigs()) != 3 || s.core.reviewsRacks() { // two minimums and the mark
+	if s.pass(2 * time.Second); len(s.img.ClusterConfigs()) != 2 || s.core.reviewsRacks() {
 		t.Errorf("left behind: %v", s.img.ClusterConfigs())
 	}
 }

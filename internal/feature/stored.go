@@ -16,13 +16,17 @@ import (
 // release that could have written it, and the next active controller of such a release corrects it.
 const storedPrefix = "tidemark.capability."
 
+// unmarked are the releases whose capabilities every reader of marks knows. Their marks would protect no node, and
+// would remain as unknown configs after a return to 0.4 or Apache Kafka. Never extend this list.
+var unmarked = []string{"0.3", "0.4", "0.5"}
+
 // Marks returns the records that make the stored marks agree with the capabilities in use. It keeps unknown marks,
 // because only a release that knows a capability can see that its use has ended.
 func Marks(img *metadata.Image) []metadata.Record {
 	var records []metadata.Record
 	for _, c := range Capabilities {
 		// A finalized level is its own mark, and an advisory capability must not stop a node.
-		if len(c.Levels) > 0 || c.Advisory {
+		if len(c.Levels) > 0 || c.Advisory || slices.Contains(unmarked, c.Since) {
 			continue
 		}
 		key := storedPrefix + c.Name

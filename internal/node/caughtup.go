@@ -10,9 +10,9 @@ import (
 )
 
 // checkOnceCaughtUp ends the node if the controller's metadata shows a capability that this build does not know.
-// Once is enough: none can be enabled while a voter lacks it. A broker checks its first image instead.
+// From then on, its registration keeps one from being enabled while it votes. A broker checks its first image instead.
 func (n *Node) checkOnceCaughtUp(ctx context.Context, q *quorum.Node, incarnation model.UUID) {
-	const intervalMax = 2 * time.Second
+	const intervalMax = 250 * time.Millisecond
 	for interval := 20 * time.Millisecond; !caughtUp(q, n.o.Config.NodeID, incarnation); interval = min(interval*5/4, intervalMax) {
 		select {
 		case <-ctx.Done():
