@@ -302,3 +302,15 @@ func TestCapabilitiesInUseAreMarked(t *testing.T) {
 		t.Errorf("releasing a log with an unknown capability: %v", err)
 	}
 }
+
+func TestEachCapabilityAtStorageRelease(t *testing.T) {
+	for capability, want := range map[string]string{"transaction.version": "passes", "share.version": "passes",
+		"placement": "warns", "tiers": "warns", "racks": "warns", "mirrors": "fails"} {
+		g := newGated(t)
+		g.want(g.enable(capability), "")
+		warnings, err := feature.CheckRelease(g.img)
+		if (err != nil) != (want == "fails") || (len(warnings) > 0) != (want == "warns") {
+			t.Errorf("%s: got %q and %v, want that it %s", capability, warnings, err, want)
+		}
+	}
+}

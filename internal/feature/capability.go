@@ -34,8 +34,10 @@ type Capability struct {
 
 	// InKafka means that Apache Kafka nodes count as capable, although they do not list Name.
 	InKafka bool
+	// KafkaNeeds is what must be installed in Apache Kafka for that, which no gate can see.
+	KafkaNeeds string
 	// Advisory means that only controllers act on it, and that no record is at risk if they do not. It keeps no
-	// node from registering, and a controller of unknown release counts as capable.
+	// node from registering or voting, and a controller of unknown release counts as capable.
 	Advisory bool
 	// Releasable makes storage release warn instead of fail: Apache Kafka ignores it without harm to existing data.
 	Releasable bool

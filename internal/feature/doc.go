@@ -8,8 +8,8 @@
 //     and Apache Kafka to ignore.
 //  2. Tidemark's own capabilities are listed in registrations but never finalized, because a finalized level would
 //     lock Apache Kafka nodes out of the cluster.
-//  3. A voter needs every capability in use, even one that only brokers implement: as the active controller, it
-//     decides which brokers may register.
+//  3. A voter needs every capability in use that is not advisory, even one that only brokers implement:
+//     as the active controller, it decides which brokers may register.
 //
 // To add a capability, add a row to Capabilities. Where a request enables it, call Obstacle, so that the client
 // gets that request's own error, also in a dry run. Then regenerate the manual's tables with

@@ -90,9 +90,12 @@ func (c *Capability) trustsUnregistered(img *metadata.Image) bool {
 
 // CheckChange returns ErrUnsupported if a change of the metadata puts a capability into use despite an Obstacle.
 func CheckChange(before, after *metadata.Image, active model.BrokerID) error {
-	for _, u := range InUse(after) {
+	for _, u := range Capabilities {
 		why := u.Obstacle(before, active)
 		if why == "" {
+			continue
+		}
+		if _, used := u.InUse(after); !used {
 			continue
 		}
 		if _, already := u.InUse(before); !already {
@@ -107,6 +110,9 @@ func CheckChange(before, after *metadata.Image, active model.BrokerID) error {
 func CheckVoter(img *metadata.Image, id model.BrokerID) error {
 	registration := img.Controllers[id]
 	for _, u := range InUse(img) {
+		if u.Advisory {
+			continue
+		}
 		if registration == nil && !u.trustsUnregistered(img) {
 			return fmt.Errorf("controller %d has not registered, so %w, and the cluster uses %s", id, ErrUnregistered, u)
 		}
@@ -123,6 +129,10 @@ func CheckRelease(img *metadata.Image) (warnings []string, err error) {
 		return nil, err
 	}
 	for _, u := range InUse(img) {
+		if u.KafkaNeeds != "" {
+			warnings = append(warnings, fmt.Sprintf("the cluster uses %s. Without %s, Apache Kafka would %s",
+				u, u.KafkaNeeds, u.Otherwise))
+		}
 		if u.InKafka {
 			continue
 		}

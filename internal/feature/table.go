@@ -95,6 +95,7 @@ var TieredStorage = &Capability{
 	Otherwise:     "be unable to read the remote segments",
 	Page:          "tiered-storage.md#disable-tiered-storage",
 	BrokerSetting: "remote.log.storage.system.enable",
+	KafkaNeeds:    "a storage plug-in",
 	InKafka:       true,
 	Admits:        AdmitWhileMixed,
 }

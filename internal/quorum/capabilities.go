@@ -3,6 +3,7 @@ package quorum
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
@@ -24,4 +25,14 @@ func checkCapabilities(img *metadata.Image, id model.BrokerID) error {
 // voter that returns with an empty disk does not, because the quorum is one failure closer to an outage meanwhile.
 func awaitsRegistration(img *metadata.Image, id model.BrokerID) bool {
 	return errors.Is(feature.CheckVoter(img, id), feature.ErrUnregistered)
+}
+
+// mayReturnAsVoter is checkCapabilities for a promotion that no client requested, so the reason goes to the log.
+func (n *Node) mayReturnAsVoter(img *metadata.Image, m Member) bool {
+	err := checkCapabilities(img, m.Node)
+	if err != nil && time.Since(n.raft.incapableLogged) > time.Minute {
+		n.raft.incapableLogged = time.Now()
+		n.cfg.Log.Warn("a controller cannot become a voter", "member", m.String(), "err", err)
+	}
+	return err == nil
 }

@@ -94,6 +94,8 @@ type raftState struct {
 	ledAt     time.Time    // when this node was last elected
 	change    *voterChange // the request in progress, or nil
 	announced time.Time    // when BeginQuorumEpoch was last sent
+
+	incapableLogged time.Time // see mayReturnAsVoter
 }
 
 // heard is what DescribeQuorum tells about a peer.

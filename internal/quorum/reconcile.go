@@ -106,7 +106,7 @@ func (n *Node) replaceVoter(prog map[uint64]progress, img *metadata.Image) bool 
 		if !ok || !n.caughtUp(prog, id) || n.responds(prog, old.RaftID()) {
 			continue // the old disk is still there: two processes with one node id
 		}
-		if checkCapabilities(img, m.Node) != nil {
+		if !n.mayReturnAsVoter(img, m) {
 			continue
 		}
 		n.cfg.Log.Info("replacing voter", "old", old.String(), "new", m.String())
@@ -127,7 +127,7 @@ func (n *Node) promoteLearner(prog map[uint64]progress, img *metadata.Image) boo
 		if !slices.Contains(n.wal.state().form.Awaited, m.Node) && !n.mayAutoJoin(r.joiners[id], img) {
 			continue
 		}
-		if checkCapabilities(img, m.Node) != nil {
+		if !n.mayReturnAsVoter(img, m) {
 			continue
 		}
 		voters := append(slices.Clone(r.conf.Voters), id)
