@@ -160,7 +160,9 @@ func TestEachSystemTopicUnderEachRequest(t *testing.T) {
 		}
 		got := ""
 		for _, change := range changes {
-			got += letter(create().configure(c.topic, change))
+			g := create()
+			g.want(g.enable("tiers"), "")
+			got += letter(g.configure(c.topic, change))
 		}
 		g := create()
 		for range 2 {

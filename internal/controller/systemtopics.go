@@ -42,8 +42,9 @@ func (d Defaults) CheckSystemTopicConfigs(img *metadata.Image, topic string, nex
 	}
 	// These overrides must stay, because the topic could otherwise inherit any later default.
 	now := img.TopicConfig(topic)
+	_, needed := neededSystemTopic(img, topic)
 	for _, name := range []string{"retention.ms", "retention.bytes"} {
-		if next[name] != now[name] && !retainsAsMuch(now[name], next[name]) {
+		if needed && next[name] != now[name] && !retainsAsMuch(now[name], next[name]) {
 			return mustKeep(name+"=-1", "retention")
 		}
 	}
