@@ -61,6 +61,7 @@ type Config struct {
 	DeleteRetention   time.Duration // delete.retention.ms
 	Preallocate       bool          // preallocate: reserve blocks ahead of the writer
 	Tier              TierConfig
+	Keep              KeepConfig
 }
 
 // DefaultConfig returns Kafka's defaults.

@@ -137,7 +137,12 @@ func (l *Log) dropOldest(n int, start model.Offset) (int, error) {
 		}
 	}
 	l.setSegments(slices.Clone(v[n:]))
-	for _, s := range v[:n] {
+	for i, s := range v[:n] {
+		if s.base < l.LogStart() { // otherwise tiered storage has it
+			if err := l.keep(s, v[i+1].base); err != nil {
+				return 0, err
+			}
+		}
 		if err := l.deleteSegment(s); err != nil {
 			return 0, err
 		}

@@ -31,6 +31,7 @@ type Log struct {
 	compaction atomic.Pointer[model.Compaction] // nil: zero; changed with mu held
 	hasOldLog  atomic.Bool
 	epochs     epochCache
+	kept       keptSegments
 	closed     atomic.Bool
 	removes    atomic.Bool   // mu.pending isn't empty
 	done       chan struct{} // closed when Close or Delete begins: compaction ends

@@ -173,6 +173,10 @@ func (ld *loader) tidy() error {
 			ld.files = append(ld.files, e)
 			continue
 		}
+		if k, ok := parseKept(e.Name, e.Size); ok {
+			ld.kept.add(k)
+			continue
+		}
 		// A deleted segment whose delay hadn't passed, or a file that was never renamed
 		// to its final name.
 		ld.repaired = true

@@ -82,7 +82,15 @@ func (l *Log) switchTo(group []*segment, s *segment) {
 
 // swapFiles gives the files of the new segment their names.
 func (l *Log) swapFiles(group []*segment, s *segment) error {
-	for _, g := range group {
+	v := l.segments()
+	end := l.upperOf(v, floorSegment(v, s.base), l.End())
+	for i, g := range group {
+		// Later passes would fill the limit with copies of the same records.
+		if upper := l.upperOf(group, i, end); upper > l.FirstDirty() {
+			if err := l.keep(g, upper); err != nil {
+				return err
+			}
+		}
 		gone, err := l.renameDeleted(g)
 		l.mu.Lock()
 		l.removeLater(gone)

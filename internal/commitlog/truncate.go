@@ -110,6 +110,9 @@ func (l *Log) TruncateFullyAndStartAt(off model.Offset) error {
 		return fmt.Errorf("truncate fully and start at %d: %w", off, ErrOffsetOutOfRange)
 	}
 	l.o.Log.Info("log fully truncated", "dir", l.Dir(), "offset", off, "start", l.Start(), "end", l.End())
+	if off >= l.End() {
+		return l.fail(l.skipTo(off))
+	}
 	return l.fail(l.truncateFully(off))
 }
 

@@ -76,6 +76,7 @@ func openDir(ds *Dirs, l Location) (*Dir, error) {
 		flushes: newFlushQueue(), flushChanged: make(chan struct{}, 1), moved: make(chan struct{}, 1),
 		removals: removals{added: make(chan struct{}, 1)}, writeBacks: newWriteBackQueue()}
 	d.space = newSpace(d, &ds.cfg)
+	d.space.evict = d.evictKept
 	err := makeDir(fsys, l.Path)
 	if err == nil {
 		d.lock, err = fsys.Lock(path.Join(l.Path, commitlog.LockName))

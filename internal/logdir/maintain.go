@@ -246,6 +246,9 @@ func (d *Dir) removeDeleted() {
 func (d *Dir) removeFiles() {
 	now := d.ds.cfg.Now()
 	for r := range d.replicas() {
+		if err := r.P.Log().ExpireKept(d.ds.cfg.TrustedNow()); err != nil {
+			d.ds.cfg.Log.Warn("failed to remove a deleted segment", "partition", r.P.TP().String(), "error", err)
+		}
 		if _, err := r.P.Log().RemoveDeleted(now); err != nil && !errors.Is(err, commitlog.ErrClosed) {
 			d.ds.cfg.Log.Warn("removing old segments failed", "partition", r.P.TP().String(), "error", err)
 		}

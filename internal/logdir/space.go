@@ -29,9 +29,10 @@ type space struct {
 	reserve int64
 	now     func() time.Time
 	events  Sink
-	keeper  keeper       // nil: nothing is allocated
-	left    atomic.Int64 // bytes that may be written before the next question; -1: on a full disk
-	answer  atomic.Int64 // when the file system was asked last, in ns
+	evict   func(bytes int64) bool // see Dir.evictKept; may be nil
+	keeper  keeper                 // nil: nothing is allocated
+	left    atomic.Int64           // bytes that may be written before the next question; -1: on a full disk
+	answer  atomic.Int64           // when the file system was asked last, in ns
 
 	// crowded: others should lead, since the disk was full, until twice the reserve is free.
 	// So leaderships don't go back and forth with every segment that is deleted. Nor with
@@ -82,7 +83,7 @@ func (s *space) Take(bytes int) error {
 		s.refuse(bytes)
 		return fmt.Errorf("%s: %w", s.path, partition.ErrNoSpace)
 	}
-	free, total, err := s.ask()
+	free, total, err := s.askAfterEviction(bytes)
 	if err != nil {
 		return nil // a directory that can't be asked shows its failure when it is written to
 	}
@@ -144,7 +145,7 @@ func (s *space) exhausted(lacks model.Shortage) {
 func (s *space) look() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	free, total, err := s.ask()
+	free, total, err := s.askAfterEviction(0)
 	if err != nil {
 		return
 	}

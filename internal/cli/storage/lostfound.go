@@ -34,7 +34,7 @@ func NewLostFound(env command.Env) *cobra.Command {
 records were uncommitted or corrupt, or have since been replicated again. The
 command only reads files, so it is safe while the node is running.`,
 	}
-	c.AddCommand(newLostFoundList(env), newLostFoundShow(env), newLostFoundExport(env))
+	c.AddCommand(newLostFoundList(env), newLostFoundShow(env), newLostFoundExport(env), newExportDeleted(env))
 	return c
 }
 
