@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/coreio"
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
+	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 )
@@ -99,6 +100,11 @@ func (c *Coordinator) Close() {
 // MetadataChanged removes the offsets of deleted topics and reports new topics to regex
 // subscriptions. To be subscribed to the metadata beside broker.Apply.
 func (c *Coordinator) MetadataChanged(img *metadata.Image, d *metadata.Delta) {
+	if mirror.StatesChanged(img, d) {
+		for _, l := range c.host.Leaderships() {
+			l.Tell((*group.Core).MirrorsChanged)
+		}
+	}
 	if d == nil {
 		return
 	}

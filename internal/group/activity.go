@@ -70,10 +70,10 @@ func (ch *change) reportEpochBump(id string, joined, changed bool) {
 func (g *group) setOffset(tp model.TopicPartition, o Offset) {
 	if old, had := g.offsets[tp]; had {
 		g.commitInterval = time.Duration(o.CommitTime-old.CommitTime) * time.Millisecond
-		g.offsetsBytes -= offsetBytes(tp, old.Metadata)
+		g.offsetsBytes -= old.bytes(tp)
 	}
 	g.offsets[tp] = o
-	g.offsetsBytes += offsetBytes(tp, o.Metadata)
+	g.offsetsBytes += o.bytes(tp)
 }
 
 // Position is a committed offset with the member that should advance it.

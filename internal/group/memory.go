@@ -170,7 +170,7 @@ func (c *Core) admitOffsets(g *group, r *Commit) (bytes int64, rejected map[mode
 }
 
 func (g *group) offsetGrowth(o CommitOffset, r *Commit) int64 {
-	bytes := offsetBytes(o.Partition, o.Metadata)
+	bytes := offsetBytes(o.Partition, o.Metadata) + int64(len(o.Mark.LatestMetadata))
 	old, replaces := g.offsets[o.Partition]
 	if r.Txn != nil {
 		pending := g.pendingOffsets[o.Partition]
@@ -181,7 +181,7 @@ func (g *group) offsetGrowth(o CommitOffset, r *Commit) int64 {
 		old, replaces = pending[i].offset, true
 	}
 	if replaces {
-		return max(bytes-offsetBytes(o.Partition, old.Metadata), 0)
+		return max(bytes-old.bytes(o.Partition), 0)
 	}
 	return bytes
 }

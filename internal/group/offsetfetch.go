@@ -1,6 +1,9 @@
 package group
 
-import "tidemark/internal/model"
+import (
+	"tidemark/internal/mirror"
+	"tidemark/internal/model"
+)
 
 // FetchOffsets requests the committed offsets of a group.
 type FetchOffsets struct {
@@ -30,7 +33,8 @@ func (c *Core) FetchOffsets(r FetchOffsets) ([]PartitionOffset, Code) {
 			return nil, m.wrongEpoch()
 		}
 	}
-	if r.Partitions == nil {
+	listsAll := r.Partitions == nil // as tools do; a consumer names its partitions
+	if listsAll {
 		r.Partitions = partitions(g.offsets)
 	}
 	out, topics := make([]PartitionOffset, len(r.Partitions)), c.image().Topics
@@ -41,7 +45,11 @@ func (c *Core) FetchOffsets(r FetchOffsets) ([]PartitionOffset, Code) {
 		case r.RequireStable && (len(g.pendingOffsets[tp]) > 0 || g.inFlightTxn[tp] > 0):
 			out[i].Code = UnstableOffsetCommit
 		case stored && (t == nil || o.belongsTo(t.ID)):
-			out[i].Offset = o
+			stage := mirror.StageOf(c.image(), tp)
+			if stage.AwaitsFork && !listsAll { // the offset may be beyond the fork; every client retries this error
+				return nil, CoordinatorLoading
+			}
+			out[i].Offset = o.resolved(stage)
 		}
 	}
 	return out, OK

@@ -20,7 +20,9 @@ func (c *Core) Commit(t coreio.Ticket, r Commit, now time.Time) coreio.Effects {
 
 func (c *Core) commit(t coreio.Ticket, r *Commit, now time.Time) Code {
 	g := c.groups[r.Group]
-	tooLarge := func(o CommitOffset) bool { return utf16Length(o.Metadata) > c.cfg.MetadataMax }
+	tooLarge := func(o CommitOffset) bool {
+		return max(utf16Length(o.Metadata), utf16Length(o.Mark.LatestMetadata)) > c.cfg.MetadataMax
+	}
 	stored := *r // only the offsets that will be written are subject to fencing
 	if slices.ContainsFunc(r.Offsets, tooLarge) {
 		stored.Offsets = slices.DeleteFunc(slices.Clone(r.Offsets), tooLarge)
@@ -57,7 +59,7 @@ func (c *Core) commit(t coreio.Ticket, r *Commit, now time.Time) Code {
 		recs = append(recs, coreio.Record{Key: offsetCommitKey(r.Group, o.Partition), Value: offsetCommitValue(Offset{
 			Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
 			CommitTime: now.UnixMilli(), ExpireTime: expire, TopicID: o.TopicID,
-		})})
+		}.withMark(c.markOf(o)))})
 		w.partitions = append(w.partitions, o.Partition)
 	}
 	if len(recs) == 0 {

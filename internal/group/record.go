@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 )
 
@@ -64,7 +65,7 @@ func offsetCommitKey(group string, tp model.TopicPartition) []byte {
 //	v1  and an expire time
 //	v2  without it
 //	v3  leader epoch after the offset
-//	v4  compact lengths; tag 0: topic id
+//	v4  compact lengths; tag 0: topic id; tagMirrorMark
 //
 // Version 4, or 1 if the commit brought its own retention.
 func offsetCommitValue(o Offset) []byte {
@@ -82,11 +83,21 @@ func offsetCommitValue(o Offset) []byte {
 	p = binary.AppendUvarint(p, uint64(len(o.Metadata))+1)
 	p = append(p, o.Metadata...)
 	p = binary.BigEndian.AppendUint64(p, uint64(o.CommitTime))
-	if o.TopicID.IsZero() {
-		return append(p, 0)
+	tagCount := len(p)
+	p = append(p, 0)
+	if !o.TopicID.IsZero() {
+		p[tagCount]++
+		p = append(p, 0, byte(len(o.TopicID)))
+		p = append(p, o.TopicID[:]...)
 	}
-	p = append(p, 1, 0, byte(len(o.TopicID)))
-	return append(p, o.TopicID[:]...)
+	if o.mark != nil {
+		p[tagCount]++
+		field := o.mark.Encode()
+		p = binary.AppendUvarint(p, tagMirrorMark)
+		p = binary.AppendUvarint(p, uint64(len(field)))
+		p = append(p, field...)
+	}
+	return p
 }
 
 func groupMetadataKey(group string) []byte {
@@ -167,6 +178,8 @@ func decodeOffsetValue(value []byte) (Offset, error) {
 	r.tags(func(tag uint64, field []byte) {
 		if tag == 0 && len(field) == len(o.TopicID) {
 			copy(o.TopicID[:], field)
+		} else if tag == tagMirrorMark {
+			o = o.withMark(mirror.DecodeOffsetMark(field))
 		}
 	})
 	return o, r.done("offset value")

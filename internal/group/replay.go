@@ -75,7 +75,7 @@ func (c *Core) applyOffset(r coreio.Record) error { // invariant 1
 // deleteOffset applies a tombstone, which also ends the pending offsets of the partition.
 func (c *Core) deleteOffset(g *group, tp model.TopicPartition) {
 	if old, had := g.offsets[tp]; had {
-		g.offsetsBytes -= offsetBytes(tp, old.Metadata)
+		g.offsetsBytes -= old.bytes(tp)
 	}
 	for _, p := range g.pendingOffsets[tp] {
 		g.offsetsBytes -= p.bytes(tp)
@@ -180,6 +180,7 @@ func (c *Core) Loaded(now time.Time) coreio.Effects {
 		c.maybeForget(g)
 	}
 	c.beginCounting()
+	c.resolveMirrorOffsets(now)
 	if c.cfg.RetentionCheck > 0 {
 		c.retentionCheck = now.Add(c.cfg.RetentionCheck)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tidemark/internal/coreio"
+	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 )
 
@@ -123,6 +124,7 @@ type CommitOffset struct {
 	Offset      model.Offset
 	LeaderEpoch model.LeaderEpoch // -1 if unknown
 	Metadata    string
+	Mark        mirror.OffsetMark // only from the metadata sync of a mirror
 }
 
 // Committed answers Commit; Partitions is in the order of the request and nil
@@ -140,6 +142,7 @@ type Offset struct {
 	CommitTime  int64 // ms
 	ExpireTime  int64 // ms, -1: by the group's retention
 	TopicID     model.TopicID
+	mark        *mirror.OffsetMark // see Mark
 }
 
 // PartitionOffset is a committed offset and its partition. Offset.Offset is -1

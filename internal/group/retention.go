@@ -3,6 +3,7 @@ package group
 import (
 	"time"
 
+	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 )
 
@@ -12,6 +13,7 @@ func (c *Core) ExpireBy(trustedNow func() time.Time) { c.trustedNow = trustedNow
 // checkRetention removes offsets whose retention is over, and groups of which
 // nothing is left (KIP-211).
 func (c *Core) checkRetention(now time.Time) {
+	c.resolveMirrorOffsets(now)
 	for _, id := range c.names() {
 		c.expireOffsets(c.groups[id], now)
 		c.recountID(id)
@@ -63,12 +65,18 @@ func (c *Core) expireOffsets(g *group, now time.Time) {
 // the commit for topics that a living group does not consume and for groups
 // that never had members or use the consumer protocol.
 func (g *group) offsetExpired(o Offset, now time.Time, retention time.Duration) bool {
+	if o.Mark().Origin == mirror.Copied { // the source may be unreachable for longer than the retention
+		return false
+	}
 	if o.ExpireTime >= 0 {
 		return now.UnixMilli() >= o.ExpireTime
 	}
 	since := o.CommitTime
 	if g.state == Empty && g.protocolType != "" && g.stateTime >= 0 {
 		since = g.stateTime
+	}
+	if o.mark != nil { // the group may have had its last members here long before the promotion
+		since = max(since, o.CommitTime)
 	}
 	return now.UnixMilli()-since >= retention.Milliseconds()
 }

@@ -61,6 +61,10 @@ func (a *offsetCommitAPI) handle(c *api.Call) {
 				rp.ErrorCode = api.ErrorCode(cmp.Or(denied, error(unknown)))
 				continue
 			}
+			if err := checkCopiedOffset(img, known.Name, &p.UnknownTags); err != nil {
+				rp.ErrorCode = api.ErrorCode(err)
+				continue
+			}
 			asked = append(asked, &rp.ErrorCode)
 			r.Offsets = append(r.Offsets, commitOffset(known, p))
 		}
@@ -86,9 +90,10 @@ func commitCode(res group.Committed, i int) int16 {
 }
 
 func commitOffset(t *metadata.Topic, p kmsg.OffsetCommitRequestTopicPartition) group.CommitOffset {
+	mark, _ := mirrorMark(&p.UnknownTags)
 	return group.CommitOffset{
 		Partition: model.TopicPartition{Topic: t.Name, Partition: p.Partition}, TopicID: t.ID,
-		Offset: model.Offset(p.Offset), LeaderEpoch: model.LeaderEpoch(p.LeaderEpoch), Metadata: deref(p.Metadata),
+		Offset: model.Offset(p.Offset), LeaderEpoch: model.LeaderEpoch(p.LeaderEpoch), Metadata: deref(p.Metadata), Mark: mark,
 	}
 }
 

@@ -5,7 +5,9 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
+	"tidemark/internal/mirror"
 	"tidemark/internal/model"
+	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -49,6 +51,7 @@ type offsetQuery struct {
 	authorizer *api.RequestAuthorizer
 	byID       bool
 	stable     bool
+	marks      bool
 }
 
 func (a *offsetFetchAPI) group(q offsetQuery, g kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
@@ -59,6 +62,7 @@ func (a *offsetFetchAPI) group(q offsetQuery, g kmsg.OffsetFetchRequestGroup) km
 		out.ErrorCode = api.ErrorCode(denied)
 		return out
 	}
+	_, q.marks = mirrorMark(&g.UnknownTags)
 	r := group.FetchOffsets{Group: g.Group, Member: g.MemberID, Epoch: g.MemberEpoch, RequireStable: q.stable}
 	if g.Topics == nil {
 		offs, code := a.groups.FetchOffsets(r)
@@ -122,6 +126,9 @@ func (q offsetQuery) add(out *kmsg.OffsetFetchResponseGroup, o group.PartitionOf
 	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 	p.Partition, p.Offset, p.LeaderEpoch = o.Partition.Partition, int64(o.Offset.Offset), int32(o.LeaderEpoch)
 	p.Metadata, p.ErrorCode = &o.Metadata, groupCode(o.Code)
+	if mark := o.Mark(); q.marks && mark.Origin != mirror.Unmarked {
+		p.UnknownTags.Set(wire.TagOffsetMark, mark.Encode())
+	}
 	out.Topics[n-1].Partitions = append(out.Topics[n-1].Partitions, p)
 }
 

@@ -125,6 +125,7 @@ func (a *shareAPI) alterOffsets(c *api.Call) {
 		denied := c.Authorize(acl.Topic, t.Topic)
 		if denied == nil {
 			out.TopicID = a.topicID(t.Topic)
+			denied = checkCopiedOffset(a.view.Image(), t.Topic, &req.UnknownTags)
 		}
 		for i, p := range t.Partitions {
 			out.Partitions[i] = partition{Partition: p.Partition, ErrorCode: api.ErrorCode(denied),

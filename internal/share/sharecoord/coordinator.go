@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/diagnosis/sharefaults"
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
+	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/peer/pool"
@@ -64,7 +65,11 @@ func New(cfg Config) *Coordinator {
 	}
 	c.host = corehost.New(corehost.Options[*sharestate.Core]{
 		Topic: metadata.ShareStateTopic, Name: "share state", Send: c.prune, CommitTimeout: cfg.WriteTimeout, Logger: cfg.Logger,
-		New: func(int32, model.LeaderEpoch) *sharestate.Core { return sharestate.New(cfg.Config, exists) },
+		New: func(int32, model.LeaderEpoch) *sharestate.Core {
+			core := sharestate.New(cfg.Config, exists)
+			core.LimitBy(c.forkOf)
+			return core
+		},
 		Contents: func(core *sharestate.Core) (int, []any) {
 			return core.Partitions() + core.Skipped(), []any{"partitions", core.Partitions(), "skipped", core.Skipped()}
 		},
@@ -89,7 +94,12 @@ func (c *Coordinator) Close() {
 }
 
 // MetadataChanged deletes the state of deleted topics. As for replicas, a fetched snapshot proves no deletion.
-func (c *Coordinator) MetadataChanged(_ *metadata.Image, d *metadata.Delta) {
+func (c *Coordinator) MetadataChanged(img *metadata.Image, d *metadata.Delta) {
+	if mirror.StatesChanged(img, d) {
+		for _, l := range c.host.Leaderships() {
+			l.Tell((*sharestate.Core).MirrorsChanged)
+		}
+	}
 	if d == nil {
 		return
 	}

@@ -26,6 +26,7 @@ func DefaultConfig() Config {
 type Core struct {
 	cfg     Config
 	exists  func(model.TopicID, int32) bool
+	forkOf  func(Key) Fork
 	entries map[Key]entry
 	writes  map[uint64]*write
 	last    *write // the latest write, until it is committed
@@ -56,6 +57,7 @@ func New(cfg Config, exists func(model.TopicID, int32) bool) *Core {
 		exists = func(model.TopicID, int32) bool { return true }
 	}
 	return &Core{cfg: cfg, exists: exists, entries: map[Key]entry{}, writes: map[uint64]*write{},
+		forkOf:        func(Key) Fork { return Fork{} },
 		deletedTopics: map[model.TopicID]bool{},
 		pruning:       pruning{needed: map[Key]model.Offset{}, unknown: model.NoOffset}}
 }
@@ -114,7 +116,7 @@ func (c *Core) Loaded(now time.Time) coreio.Effects {
 	if c.pruning.records > len(c.entries) {
 		c.schedule(now)
 	}
-	return coreio.Effects{}
+	return c.MirrorsChanged(now)
 }
 
 // Apply takes a record of this Core that is now committed. Only pruning waits for that. // invariant 1

@@ -47,6 +47,7 @@ func (c *Core) Initialize(t coreio.Ticket, r Initialize, now time.Time) coreio.E
 	}
 	r.Group = strings.Clone(r.Group) // a field of a request would keep the whole request in memory
 	v := value{State: State{StateEpoch: r.StateEpoch, Start: r.Start}, created: now.UnixMilli(), written: now.UnixMilli()}
+	v.LeaderEpoch = c.forkOf(r.Key).Epoch // a reset after a promotion may pass the fork
 	if r.Start == NoStart {
 		v.Complete = -1
 	}
@@ -66,7 +67,17 @@ func (c *Core) Read(t coreio.Ticket, r Read, now time.Time) coreio.Effects {
 	if err := c.check(r.Key, true, noEpoch, r.LeaderEpoch); err != nil {
 		return reject(t, err)
 	}
-	e := c.entries[r.Key]
+	fork := c.forkOf(r.Key)
+	if fork.UnknownFrom > 0 && r.LeaderEpoch >= fork.UnknownFrom {
+		return reject(t, coreio.ErrNotAvailable)
+	}
+	e, limited := c.entries[r.Key].limited(fork)
+	if limited && r.LeaderEpoch < fork.Epoch {
+		return reject(t, ErrFencedLeaderEpoch)
+	}
+	if limited {
+		e.updates = c.cfg.UpdatesPerSnapshot // only a snapshot can lower the start offset
+	}
 	e, record := c.update(r.Key, e, State{LeaderEpoch: r.LeaderEpoch, Start: e.Start, Complete: e.Complete}, now)
 	return c.put(t, r.Key, &e, record, e.State, now)
 }
@@ -114,6 +125,7 @@ func (c *Core) Summary(t coreio.Ticket, k Key, _ time.Time) coreio.Effects {
 		return reject(t, err)
 	}
 	e, found := c.entries[k]
+	e, _ = e.limited(c.forkOf(k))
 	if e.Batches = nil; !found {
 		e.Start, e.Complete = NoStart, -1
 	}

@@ -1,0 +1,82 @@
+package group
+
+import (
+	"time"
+
+	"tidemark/internal/coreio"
+	"tidemark/internal/mirror"
+	"tidemark/internal/model"
+)
+
+// tagMirrorMark is the tagged field of an offset's value that holds its mirror.OffsetMark. Apache Kafka and older releases ignore it.
+const tagMirrorMark = 10149
+
+// Mark returns the zero mark unless the offset was committed in a mirror topic.
+func (o Offset) Mark() mirror.OffsetMark {
+	if o.mark == nil {
+		return mirror.OffsetMark{}
+	}
+	return *o.mark
+}
+
+// withMark drops a retention time that the commit has chosen, because that version of the record has no tagged fields.
+func (o Offset) withMark(m mirror.OffsetMark) Offset {
+	if m.Origin != mirror.Unmarked {
+		o.mark, o.ExpireTime = new(m), -1
+	}
+	return o
+}
+
+func (o Offset) bytes(tp model.TopicPartition) int64 {
+	return offsetBytes(tp, o.Metadata) + int64(len(o.Mark().LatestMetadata))
+}
+
+// markOf returns the mark of a new offset.
+func (c *Core) markOf(o CommitOffset) mirror.OffsetMark {
+	if o.Mark.Origin == mirror.Unmarked && mirror.StageOf(c.image(), o.Partition).ReadOnly() {
+		return mirror.OffsetMark{Origin: mirror.Consumed}
+	}
+	return o.Mark
+}
+
+// resolved returns the offset as clients see it. Reads apply this too, so the limit holds before its record is committed.
+func (o Offset) resolved(s mirror.Stage) Offset {
+	p := s.Resolve(mirror.Position{Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Mark: o.Mark()})
+	o.Offset, o.LeaderEpoch = p.Offset, p.LeaderEpoch
+	return o.withMark(p.Mark)
+}
+
+// MirrorsChanged stores the offsets whose mirror topic was promoted or follows again, so that the result outlives the mirror.
+func (c *Core) MirrorsChanged(now time.Time) coreio.Effects {
+	c.resolveMirrorOffsets(now)
+	return c.take()
+}
+
+// resolveMirrorOffsets leaves an offset that is being changed to the next retention check.
+func (c *Core) resolveMirrorOffsets(now time.Time) {
+	img, stages := c.image(), map[model.TopicPartition]mirror.Stage{}
+	for _, id := range c.names() {
+		g, changed := c.groups[id], map[model.TopicPartition]Offset{}
+		for tp, o := range g.offsets {
+			stage, known := stages[tp]
+			if !known {
+				stage = mirror.StageOf(img, tp)
+				stages[tp] = stage
+			}
+			if next := o.resolved(stage); next.Mark() != o.Mark() && !g.offsetChanging(tp) {
+				next.CommitTime = now.UnixMilli() // the retention of a copied offset begins at the promotion
+				changed[tp] = next
+			}
+		}
+		if len(changed) == 0 || g.state == Dead {
+			continue
+		}
+		tps := partitions(changed)
+		var records []coreio.Record
+		for _, tp := range tps {
+			records = append(records, coreio.Record{Key: offsetCommitKey(id, tp), Value: offsetCommitValue(changed[tp])})
+		}
+		g.writesBegin(tps)
+		c.write(records, afterOffsetRemoval{id, tps})
+	}
+}

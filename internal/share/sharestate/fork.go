@@ -1,0 +1,61 @@
+package sharestate
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tidemark/internal/coreio"
+	"tidemark/internal/model"
+)
+
+// Fork is where a promoted mirror partition's own records begin. The zero value is an ordinary partition.
+type Fork struct {
+	Epoch  model.LeaderEpoch // of the promotion
+	Offset model.Offset
+	// UnknownFrom, unless it is 0, is the first leader epoch that may have a fork which this coordinator does not know yet.
+	UnknownFrom model.LeaderEpoch
+}
+
+// LimitBy keeps state from before a promotion from covering the records after the fork. Call it before any request.
+func (c *Core) LimitBy(forkOf func(Key) Fork) { c.forkOf = forkOf }
+
+// limited removes what an earlier leader epoch has stored about offsets that now name other records.
+func (e entry) limited(f Fork) (_ entry, changed bool) {
+	exceeds := e.Start > f.Offset || slices.ContainsFunc(e.Batches, func(b Batch) bool { return b.Last >= f.Offset })
+	if f.Epoch == 0 || e.LeaderEpoch >= f.Epoch || !exceeds {
+		return e, false
+	}
+	var below []Batch
+	e.Start, e.Complete = min(e.Start, f.Offset), 0
+	for _, b := range e.Batches {
+		if b.First >= f.Offset {
+			break
+		}
+		b.Last = min(b.Last, f.Offset-1)
+		below = append(below, b)
+		if b.State == Acknowledged || b.State == Archived {
+			e.Complete += int32(b.Last - b.First + 1)
+		}
+	}
+	e.Batches, e.LeaderEpoch, e.fence = below, f.Epoch, max(e.fence, f.Epoch)
+	return e, true
+}
+
+// MirrorsChanged stores the limited state, so that it outlives the mirror.
+func (c *Core) MirrorsChanged(now time.Time) coreio.Effects {
+	var records []coreio.Record
+	before := map[Key]entry{}
+	for _, k := range c.keys(func(k Key) bool { return c.forkOf(k).Epoch > 0 }) {
+		if e, changed := c.entries[k].limited(c.forkOf(k)); changed {
+			e, record := e.snapshot(k, now)
+			before[k], c.entries[k] = c.entries[k], e
+			records = append(records, record)
+		}
+	}
+	if len(records) == 0 {
+		return coreio.Effects{}
+	}
+	c.schedule(now)
+	return c.submit(&write{undo: func() { maps.Copy(c.entries, before) }}, false, records...)
+}
