@@ -1614,11 +1614,71 @@ components:
         unknownPartitions:
           type: integer
       type: object
+    explain.MirrorCoverage:
+      properties:
+        behindCut:
+          items:
+            $ref: '#/components/schemas/explain.MirrorRange'
+          type:
+            - array
+            - "null"
+        fewerReplicas:
+          items:
+            $ref: '#/components/schemas/explain.MirrorShortfall'
+          type:
+            - array
+            - "null"
+        fewerReplicasCount:
+          type: integer
+        uncopiedCount:
+          type: integer
+        uncopiedTopics:
+          items:
+            $ref: '#/components/schemas/explain.MirrorShortfall'
+          type:
+            - array
+            - "null"
+      type: object
     explain.MirrorGroup:
       properties:
         group:
           type: string
         note:
+          type: string
+      type: object
+    explain.MirrorHold:
+      properties:
+        lastStableOffset:
+          type: integer
+        openTransaction:
+          type: boolean
+        partition:
+          type: integer
+        requiredOffset:
+          type: integer
+        topic:
+          type: string
+      type: object
+    explain.MirrorOffset:
+      properties:
+        group:
+          type: string
+        offset:
+          type: integer
+        partition:
+          type: integer
+        topic:
+          type: string
+      type: object
+    explain.MirrorOrigin:
+      properties:
+        clusterId:
+          type: string
+        lagMs:
+          type: integer
+        lagRecords:
+          type: integer
+        unknown:
           type: string
       type: object
     explain.MirrorProblem:
@@ -1643,10 +1703,23 @@ components:
         topic:
           type: string
       type: object
+    explain.MirrorShortfall:
+      properties:
+        here:
+          type: integer
+        source:
+          type: integer
+        topic:
+          type: string
+      type: object
     explain.MirrorSync:
       properties:
         broker:
           type: integer
+        coverage:
+          anyOf:
+            - $ref: '#/components/schemas/explain.MirrorCoverage'
+            - type: "null"
         failingSince:
           format: date-time
           type: string
@@ -1658,6 +1731,10 @@ components:
             - "null"
         groups:
           type: integer
+        heldBy:
+          anyOf:
+            - $ref: '#/components/schemas/explain.MirrorHold'
+            - type: "null"
         late:
           items:
             $ref: '#/components/schemas/explain.MirrorRange'
@@ -1669,6 +1746,12 @@ components:
           type: string
         lateRecords:
           type: integer
+        latestShareStarts:
+          items:
+            $ref: '#/components/schemas/explain.MirrorOffset'
+          type:
+            - array
+            - "null"
         mirror:
           type: string
         missingUsers:
@@ -1681,6 +1764,10 @@ components:
           type: integer
         offsetsCopied:
           type: boolean
+        origin:
+          anyOf:
+            - $ref: '#/components/schemas/explain.MirrorOrigin'
+            - type: "null"
         pendingTopics:
           type: integer
         problems:
@@ -3205,6 +3292,10 @@ components:
           type:
             - array
             - "null"
+        keepDeletedBytes:
+          type: integer
+        keepDeletedMs:
+          type: integer
         keepRecords:
           type: boolean
         replicationFactor:
@@ -3215,6 +3306,8 @@ components:
           type:
             - array
             - "null"
+        sourceReplication:
+          type: boolean
         syncIntervalMs:
           type: integer
         topics:
@@ -3256,6 +3349,8 @@ components:
           anyOf:
             - $ref: '#/components/schemas/mirror.Range'
             - type: "null"
+        lostEarlier:
+          type: integer
         mirror:
           type: string
         openTransactions:

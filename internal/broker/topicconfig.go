@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
+	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/record"
@@ -222,6 +223,7 @@ func (b *Broker) resolveTopic(img *metadata.Image, topic string, defaults map[st
 		DeleteRetention:   l.millis("delete.retention.ms", dayMillis),
 		Preallocate:       l.bool("preallocate"),
 	}
+	c.log.Keep.For, c.log.Keep.Bytes = mirror.KeepDeleted(img, topic)
 	if topic == metadata.RemoteLogMetadataTopic { // replicas delete segments on the evidence of its records
 		c.log.FlushMessages = 1
 	}

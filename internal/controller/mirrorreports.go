@@ -65,12 +65,18 @@ func applyMirrorReport(t *step, where ref, topic mirror.Topic, p mirror.Partitio
 		p = mirror.Partition{RebuiltMs: t.env.Now.UnixMilli()}
 	}
 	if r.Agreed {
-		p.Permit, p.Suspect = nil, false
+		p.Permit, p.Suspect, p.SuspectFrom = nil, false, nil
+	}
+	if r.SuspectFrom != nil {
+		p.SuspectFrom = r.SuspectFrom
 	}
 	if r.Truncates != nil {
 		p.Truncated = r.Truncates
 	}
 	if r.Lost != nil {
+		if p.Lost != nil && p.Lost.To <= r.Lost.From {
+			p.LostEarlier += int64(p.Lost.To - p.Lost.From)
+		}
 		p.Lost = r.Lost
 	}
 	p.Stale, p.Replaced, p.Suspect = p.Stale || r.Stale, p.Replaced || r.Replaced, p.Suspect || r.Suspect || r.Replaced

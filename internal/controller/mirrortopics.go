@@ -170,9 +170,10 @@ func changeMirrorTopics(t *step, m mirror.Mirror, r *mirror.Request, out *mirror
 			return res
 		}
 	}
+	promotion := r.Promotion()
 	for i := range topics {
 		before := len(t.records)
-		state, res := applyMirrorAction(t, r.Action, &topics[i], whole)
+		state, res := applyMirrorAction(t, r.Action, &topics[i], whole, promotion)
 		if res.Failed() {
 			return res
 		}
@@ -250,7 +251,7 @@ func checkPromotion(img *metadata.Image, action mirror.Action, state mirror.Topi
 	return Result{}
 }
 
-func applyMirrorAction(t *step, action mirror.Action, r *mirror.TopicRequest, whole bool) (mirror.State, Result) {
+func applyMirrorAction(t *step, action mirror.Action, r *mirror.TopicRequest, whole bool, promotion uint32) (mirror.State, Result) {
 	topic := t.img.Topics.ByName[r.Name]
 	state, _ := mirror.TopicOf(t.img, r.Name)
 	if !state.Follows() {
@@ -266,7 +267,7 @@ func applyMirrorAction(t *step, action mirror.Action, r *mirror.TopicRequest, wh
 	case action == mirror.Resume, action == mirror.Pause && state.State == mirror.Draining:
 		state.State = mirror.Mirroring
 	case action == mirror.Drain:
-		state.State = mirror.Draining
+		state.State, state.Promotion = mirror.Draining, promotion
 	case action == mirror.Promote, action == mirror.Failover:
 		state.State, state.Planned, state.PromotionEpoch = mirror.Promoting, action == mirror.Promote, highest+EpochHeadroom
 	}

@@ -63,6 +63,10 @@ func MirrorReason(r mirror.Reason) (cause, advice string) { // flat switch
 	case mirror.SourceTruncated:
 		return "the source has truncated records that were already copied", "This cluster may have their only copy. " +
 			"To move them to lost-found and follow the source again, run tidemark mirrors resume --truncate."
+	case mirror.SourceDiverged:
+		return "the source has lost or replaced copied records, as after a restore of its disks", "This cluster may have their only " +
+			"copy. To keep them, fail over. To copy the source's log instead, save them and run tidemark mirrors resume --rebuild " +
+			"--discard-unsaved."
 	case mirror.CannotSave:
 		return "lost-found cannot keep the records to discard", "Export them, and repeat the failback or resume --truncate with " +
 			"--discard-unsaved."

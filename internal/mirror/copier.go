@@ -13,6 +13,8 @@ const (
 	// retryBackoff follows a failure, and recheckInterval a reason to stop. The source may recover from either.
 	retryBackoff    = 250 * time.Millisecond
 	recheckInterval = 5 * time.Second
+	// staleMetadataMax is how long outdated metadata can explain that the source reports an earlier leader epoch.
+	staleMetadataMax = 30 * time.Second
 	// maxUncommittedBytes keeps a leader from outrunning its followers, which would leave the ISR.
 	maxUncommittedBytes = 64 << 20
 	// maxSourceEpoch leaves the controller enough epochs to promote the partition.
@@ -69,7 +71,7 @@ type phase uint8
 const (
 	locating  phase = iota // waits for the source's metadata
 	probing                // compares leader epochs
-	comparing              // fetches the last batch again
+	comparing              // fetches the last batches again
 	copying
 	resetting // waits for the leader epoch in which the log is truncated
 )
@@ -90,8 +92,11 @@ type Copier struct {
 	phase phase
 
 	sourceEpoch model.LeaderEpoch
-	identified  bool         // the source reports the pinned topic ID
-	suspect     bool         // see Partition.Suspect
+	identified  bool          // the source reports the pinned topic ID
+	suspect     bool          // see Partition.Suspect
+	regressedTo *model.Offset // see Partition.SuspectFrom
+	behindSince time.Time     // since when the source has reported an earlier leader epoch than before
+	comparison  comparison
 	probeEnd    model.Offset // the logs may agree below it
 	forkChecked bool
 	outOfRange  bool
@@ -146,7 +151,7 @@ func (c *Copier) Configure(cfg Config, now time.Time) {
 
 func (c *Copier) startOver(notBefore time.Time) {
 	c.phase, c.notBefore, c.reset, c.prepared, c.outOfRange, c.skipTo = locating, notBefore, nil, false, false, 0
-	c.emptyResponses = 0
+	c.emptyResponses, c.comparison = 0, comparison{}
 }
 
 // Refreshed takes the source's leader epoch from metadata that no step requested. A deposed leader keeps responding
@@ -165,7 +170,7 @@ func (c *Copier) observe(l Local) {
 			c.reason, c.detail, c.divergence, c.marks = Starting, "", nil, nil
 		}
 		if c.prepared && l.End == 0 { // a rebuild: the log is as it was when the topic was created
-			c.measured = false
+			c.measured, c.suspect, c.regressedTo = false, false, nil
 			c.missing(c.cfg.Topic.CreatedMs)
 		}
 		c.startOver(time.Time{})
@@ -182,7 +187,7 @@ func (c *Copier) Failed(why Reason, detail string, now time.Time) {
 	if why.Stopped() || why == Unauthorized || why == BadCredentials || why == ProducerLimit {
 		wait = recheckInterval
 	}
-	if why.Stopped() || c.divergence == nil { // an outage does not hide a known divergence
+	if why.Stopped() || (c.divergence == nil && c.reason != SourceDiverged) { // an outage does not hide a known divergence
 		c.reason, c.detail = why, detail
 	}
 	c.startOver(now.Add(wait))
@@ -212,7 +217,7 @@ type Step struct {
 	SourceEpoch model.LeaderEpoch // fences the request
 	Epoch       model.LeaderEpoch // for AskEpochEnd
 	Offset      model.Offset      // for Fetch
-	// Compare means that Fetched needs the log's last batch.
+	// Compare means that Fetched needs the log's own batches.
 	Compare bool
 }
 
@@ -246,7 +251,7 @@ func (c *Copier) step(l Local) Step {
 	case c.outOfRange, c.confirming && c.phase == copying:
 		s.Kind = AskBounds
 	case c.phase == comparing:
-		s.Kind, s.Offset, s.Compare = Fetch, l.End-1, true
+		s.Kind, s.Offset, s.Compare = Fetch, c.comparison.next, true
 	default:
 		s.Kind, s.Offset = Fetch, max(l.End, c.skipTo)
 	}
@@ -256,9 +261,6 @@ func (c *Copier) step(l Local) Step {
 func (c *Copier) awaitsController(l Local) bool {
 	return c.epochAbove >= l.Epoch || c.stale || c.lost != nil
 }
-
-// suspected reports whether the source's topic may be another one, so that only a matching batch proves the log.
-func (c *Copier) suspected() bool { return (c.suspect || c.cfg.Partition.Suspect) && !c.identified }
 
 // PendingReset returns a reset that the partition has not been prepared for. It waits until the controller has recorded what the
 // log would not show afterwards.
@@ -294,6 +296,9 @@ func (c *Copier) Report(l Local, now time.Time) (r Report, needed bool) {
 	c.observe(l)
 	p := c.cfg.Partition
 	r = Report{Lost: c.lost, Stale: c.stale, Replaced: c.replaced, Suspect: c.suspect && !p.Suspect && c.cfg.Topic.SourceTopicID.IsZero()}
+	if c.regressedTo != nil && !p.Suspect {
+		r.Suspect, r.SuspectFrom = true, c.regressedTo
+	}
 	if c.prepared || c.epochAbove >= l.Epoch {
 		r.EpochAbove = new(c.epochAbove)
 	}

@@ -95,8 +95,17 @@ func (s *story) locate() {
 	s.c.Located(s.at, s.l, s.now)
 }
 
-// connect has the source's epoch 5 end at an offset.
+// connect also passes the comparison of the last batch, if the source has topic IDs.
 func (s *story) connect(end model.Offset) {
+	s.Helper()
+	s.probe(end)
+	if last := batch(9, 5, "a"); s.c.identified && s.c.phase == comparing {
+		s.c.compare(Fetched{Records: last, Own: []record.Batch{last}}, s.l, s.now)
+	}
+}
+
+// probe has the source's epoch 5 end at an offset.
+func (s *story) probe(end model.Offset) {
 	s.Helper()
 	s.locate()
 	s.next(AskEpochEnd)
@@ -147,7 +156,7 @@ func TestTruncationNeedsAPermit(t *testing.T) {
 		"for older records":  {func(s *story) { s.cfg.Partition.Permit = &Permit{From: 0, BelowEpoch: 5} }, SourceTruncated},
 		"policy":             {func(s *story) { s.cfg.Mirror.FollowTruncation = true }, AwaitsEpoch},
 		"policy without IDs": {func(s *story) { s.cfg.Mirror.FollowTruncation = true; withoutIDs(s) }, SourceTruncated},
-		"no new epoch":       {func(s *story) { s.cfg.Mirror.FollowTruncation, s.at.Epoch = true, 5 }, TopicRecreated},
+		"no new epoch":       {func(s *story) { s.cfg.Mirror.FollowTruncation, s.at.Epoch = true, 5 }, SourceDiverged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t, c.change)
@@ -241,7 +250,7 @@ func TestLastBatchIsComparedWithoutTopicIDs(t *testing.T) {
 				s.now = s.now.Add(time.Minute)
 			}
 			s.connect(10)
-			got := s.fetch(Fetched{HighWatermark: 11, Records: slices.Concat(c.source, more), Last: own})
+			got := s.fetch(Fetched{HighWatermark: 11, Records: slices.Concat(c.source, more), Own: []record.Batch{own}})
 			if s.want(c.want); bytes.Equal(got, more) != (c.want == CatchingUp) || s.report().Replaced != (name == "other records") {
 				t.Errorf("appends %d bytes and reports %+v", len(got), s.report())
 			}
@@ -486,7 +495,7 @@ func FuzzFetched(f *testing.F) {
 		s := newStory(t, withoutIDs)
 		s.connect(10)
 		got := s.fetch(Fetched{LogStart: model.Offset(start), HighWatermark: model.Offset(end), Records: records,
-			Last: batch(8, 5, "a", "b")})
+			Own: []record.Batch{batch(8, 5, "a", "b")}})
 		for next := s.l.End; len(got) > 0; {
 			b, rest, err := record.Next(got)
 			if err != nil || b.CheckCRC() != nil || b.BaseOffset() < next {

@@ -15,7 +15,7 @@
 //  4. Local replication, the ISR and min.insync.replicas apply unchanged. Lag is measured at the high watermark.
 //  5. Nothing that happens at the source deletes mirrored records, except a log start advance and a permitted truncation.
 //  6. A promotion loses nothing that the source had when it was drained. After a failover, no source transaction is open,
-//     and no copied group offset exceeds the fork (see package metasync).
+//     and no earlier group offset exceeds the fork (offsets.go).
 //  7. Every operation resumes after a crash or a controller failover, and can be repeated.
 //  8. An unreachable or faulty source affects only its mirror.
 package mirror

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -21,8 +20,9 @@ type Fetched struct {
 	Records                 []byte // the first batch may begin below the fetch offset, and the last may be incomplete
 	// Idle means that the response had no records of any partition, so its size limit does not explain an empty one.
 	Idle bool
-	// Last is the local log's last batch if the step had Compare, and if it is on local disk.
-	Last record.Batch
+	// Own has, if the step had Compare, the local batch for each of the first batches of Records. It is nil for one that is not
+	// on local disk.
+	Own []record.Batch
 }
 
 // Fetched takes the result of Fetch, and returns the batches to append. Call Appended, Failed or both afterwards.
@@ -112,67 +112,6 @@ func (c *Copier) continues(r run, l Local, now time.Time) bool {
 		return false
 	}
 	return true
-}
-
-// compare checks the batch that the source and the log should share, and returns the records after it.
-func (c *Copier) compare(f Fetched, l Local, now time.Time) []byte {
-	first, rest, err := record.Next(f.Records)
-	if err == nil {
-		err = first.CheckCRC()
-	}
-	switch {
-	case errors.Is(err, record.ErrShort):
-		if f.HighWatermark < l.End {
-			c.failf(NoSourceLeader, now, "the source's high watermark %d is below the mirror's log end offset %d", f.HighWatermark, l.End)
-		} else if c.emptyResponses >= gapResponses && !c.suspected() { // compaction has removed it, and all that follows
-			c.agree()
-		}
-		return nil
-	case err != nil:
-		c.Failed(SourceError, err.Error(), now)
-		return nil
-	case first.BaseOffset() >= l.End: // compaction has removed it
-		rest = f.Records
-	}
-	same, differs := compareBatches(first, f.Last)
-	switch {
-	case differs:
-		c.replaced = true
-		c.failf(TopicRecreated, now, "the source has other records at offset %d than the mirror", l.End-1)
-	case !same && c.suspected():
-		c.unproven(now)
-	case first.BaseOffset() < l.End && first.NextOffset() > l.End:
-		c.failf(SourceError, now, "the source's batch at offset %d spans the mirror's log end offset %d", first.BaseOffset(), l.End)
-	default:
-		c.agree()
-	}
-	return rest
-}
-
-// compareBatches compares the records that both batches have. Compaction on either side may have left none.
-func compareBatches(source, own record.Batch) (same, differs bool) {
-	switch {
-	case own == nil || source.BaseOffset() > own.LastOffset():
-		return false, false
-	case bytes.Equal(source, own):
-		return true, false
-	}
-	records := map[model.Offset]record.Record{}
-	for r, err := range own.Records(0) {
-		if err == nil {
-			records[r.Offset] = r
-		}
-	}
-	for r, err := range source.Records(0) {
-		if o, ok := records[r.Offset]; err == nil && ok {
-			otherTime := r.Timestamp != o.Timestamp && min(r.Timestamp, o.Timestamp) >= 0
-			if otherTime || !bytes.Equal(r.Key, o.Key) || !bytes.Equal(r.Value, o.Value) {
-				return false, true
-			}
-			same = true
-		}
-	}
-	return same, false
 }
 
 // run is the valid batches at the start of a response.

@@ -64,6 +64,7 @@ func (c *Copier) confirmEnd(l Local, now time.Time) {
 		c.confirmedAt.Sub(c.changedAt) < quietPeriod {
 		c.confirming = true
 		c.startOver(time.Time{})
+		c.comparison.done = c.identified // no request has failed, so the source has not restarted
 	}
 }
 
@@ -180,12 +181,15 @@ func (c *Copier) awaitsMarker(l Local) bool {
 func (c *Copier) explain(l Local, now time.Time) (Reason, string) { // flat switch
 	draining := c.cfg.Topic.State == Draining
 	switch {
-	case c.cfg.Partition.Replaced && c.reason != TopicRecreated:
-		return TopicRecreated, "the source has other records than the mirror at the same offsets"
+	case c.cfg.Partition.Replaced && c.reason != c.otherLog():
+		return c.otherLog(), "the source has other records than the mirror at the same offsets"
 	case !c.cfg.Copies():
 		return IsPaused, ""
 	case c.reason.Stopped():
 		return c.reason, c.detail
+	case c.cfg.Partition.SuspectFrom != nil && c.phase != copying && c.phase != resetting && !c.cfg.Partition.Rebuild &&
+		c.cfg.Partition.Permit == nil:
+		return SourceDiverged, "the records have not been compared since the source's log became shorter"
 	case c.awaitsController(l):
 		return AwaitsEpoch, ""
 	case !l.Followed, c.cfg.Partition.Rebuild && l.End == 0, c.uncommittedBytes() > maxUncommittedBytes:

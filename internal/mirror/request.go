@@ -1,6 +1,10 @@
 package mirror
 
-import "tidemark/internal/model"
+import (
+	"hash/crc32"
+
+	"tidemark/internal/model"
+)
 
 // Action is what a Request does.
 type Action string
@@ -29,6 +33,14 @@ type Request struct {
 	SourceClusterID string         `json:"sourceClusterId,omitempty"`
 	Topics          []TopicRequest `json:"topics,omitempty"`
 	ValidateOnly    bool           `json:"validateOnly,omitempty"`
+}
+
+// Promotion returns the Topic.Promotion of a Drain, which a repeated request keeps.
+func (r *Request) Promotion() (id uint32) {
+	for _, t := range r.Topics {
+		id += crc32.ChecksumIEEE([]byte(t.Name))
+	}
+	return id
 }
 
 // TopicRequest is a topic in a Request. Most actions need only Name.
@@ -76,15 +88,16 @@ type Report struct {
 	// EpochAbove requests a new leader epoch that is also above this one.
 	EpochAbove *model.LeaderEpoch `json:"epochAbove,omitempty"`
 	// Truncates is what the leader has saved, or was permitted not to, and truncates in that epoch.
-	Truncates *Divergence `json:"truncates,omitempty"`
-	Lost      *Range      `json:"lost,omitempty"`
-	Stale     bool        `json:"stale,omitempty"`
-	Replaced  bool        `json:"replaced,omitempty"`
-	Agreed    bool        `json:"agreed,omitempty"` // the log is a prefix of the source's
-	Suspect   bool        `json:"suspect,omitempty"`
-	Rebuilt   bool        `json:"rebuilt,omitempty"`
-	Drained   *bool       `json:"drained,omitempty"`
-	Takeover  *Takeover   `json:"takeover,omitempty"`
+	Truncates   *Divergence   `json:"truncates,omitempty"`
+	Lost        *Range        `json:"lost,omitempty"`
+	Stale       bool          `json:"stale,omitempty"`
+	Replaced    bool          `json:"replaced,omitempty"`
+	Agreed      bool          `json:"agreed,omitempty"` // the log is a prefix of the source's
+	Suspect     bool          `json:"suspect,omitempty"`
+	SuspectFrom *model.Offset `json:"suspectFrom,omitempty"`
+	Rebuilt     bool          `json:"rebuilt,omitempty"`
+	Drained     *bool         `json:"drained,omitempty"`
+	Takeover    *Takeover     `json:"takeover,omitempty"`
 }
 
 // MaxReports bounds the reports of one request, so that their records fit in a metadata batch.

@@ -1,12 +1,14 @@
 package mirror
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -41,6 +43,10 @@ type Settings struct {
 	KeepRecords bool `json:"keepRecords,omitempty"`
 	// FollowTruncation permits every truncation that the source's leader epochs prove.
 	FollowTruncation bool `json:"followTruncation,omitempty"`
+	// KeepDeletedMs is how long each replica keeps the files of deleted segments, and KeepDeletedBytes limits their size; 0 for
+	// DefaultKeepDeletedBytes.
+	KeepDeletedMs    int64 `json:"keepDeletedMs,omitempty"`
+	KeepDeletedBytes int64 `json:"keepDeletedBytes,omitempty"`
 
 	// The metadata sync reads the rest.
 	Topics        []string `json:"topics,omitempty"`
@@ -50,10 +56,32 @@ type Settings struct {
 	ACLs          bool     `json:"acls,omitempty"`
 	// ReplicationFactor of new mirror topics; 0 for the default.
 	ReplicationFactor int16 `json:"replicationFactor,omitempty"`
+	// SourceReplication gives a new mirror topic the source's replication factor instead, at most the number of brokers.
+	SourceReplication bool `json:"sourceReplication,omitempty"`
 	// Configs are set on every mirror topic, and take precedence over the source's.
 	Configs map[string]string `json:"configs,omitempty"`
 	// SyncIntervalMs is the pause between two rounds of the metadata sync; 0 for the default.
 	SyncIntervalMs int64 `json:"syncIntervalMs,omitempty"`
+}
+
+// DefaultKeepDeletedBytes limits the deleted segments that one replica keeps.
+const DefaultKeepDeletedBytes = 10 << 30
+
+// maxKeepDeleted keeps Settings.KeepDeletedMs far from an overflow.
+const maxKeepDeleted = 365 * 24 * time.Hour
+
+// KeepDeleted returns how long, and up to which size, a topic's replicas keep deleted segments. That continues after a
+// promotion, because a failover may be the response to the deletion.
+func KeepDeleted(img *metadata.Image, topic string) (time.Duration, int64) {
+	t, ok := TopicOf(img, topic)
+	if !ok {
+		return 0, 0
+	}
+	m, _ := Lookup(img, t.Mirror)
+	if m.KeepDeletedMs == 0 {
+		return 0, 0
+	}
+	return time.Duration(m.KeepDeletedMs) * time.Millisecond, cmp.Or(m.KeepDeletedBytes, DefaultKeepDeletedBytes)
 }
 
 // Mirror is the relationship with one source cluster.
@@ -98,6 +126,8 @@ type Topic struct {
 	CreatedMs int64 `json:"createdMs,omitempty"`
 	// PromotionEpoch is the first leader epoch in which this cluster writes to the topic.
 	PromotionEpoch model.LeaderEpoch `json:"promotionEpoch,omitempty"`
+	// Promotion is the same for the draining topics that one request has named. They are promoted together.
+	Promotion uint32 `json:"promotion,omitempty"`
 	// Planned distinguishes a promotion from a failover.
 	Planned bool `json:"planned,omitempty"`
 }
@@ -141,13 +171,17 @@ type Partition struct {
 	Rebuild bool `json:"rebuild,omitempty"`
 	// Lost is the latest range that the source deleted before it was copied.
 	Lost *Range `json:"lost,omitempty"`
+	// LostEarlier counts the offsets of the ranges before Lost.
+	LostEarlier int64 `json:"lostEarlier,omitempty"`
 	// Stale means that the keys of a compacted partition may differ from the source's: the source may have removed tombstones
 	// before they were copied, or the log was truncated after the local cleaner had run.
 	Stale bool `json:"stale,omitempty"`
 	// Replaced means that the source had other records at offsets that were already copied.
 	Replaced bool `json:"replaced,omitempty"`
-	// Suspect means that a source without topic IDs may have recreated the topic. Only a matching batch disproves it.
+	// Suspect means that the source may have recreated or restored the topic. Only matching records disprove it.
 	Suspect bool `json:"suspect,omitempty"`
+	// SuspectFrom is where the log of a restored source ended. Every record from there on must match.
+	SuspectFrom *model.Offset `json:"suspectFrom,omitempty"`
 	// RebuiltMs is when the last rebuild emptied the log, in Unix milliseconds.
 	RebuiltMs int64 `json:"rebuiltMs,omitempty"`
 	// Drained means that the source is idle, everything is committed here and no transaction awaits its marker.
@@ -273,6 +307,9 @@ func (s Settings) Validate() error {
 		}) {
 			return errors.New("invalid source address: expected HOST:PORT")
 		}
+	}
+	if s.KeepDeletedMs < 0 || s.KeepDeletedMs > maxKeepDeleted.Milliseconds() || s.KeepDeletedBytes < 0 {
+		return errors.New("invalid limit for deleted segments: expected a time of at most 365 days, and a size that is not negative")
 	}
 	if s.Credentials != "" {
 		if CheckName(s.Credentials) != nil {

@@ -32,6 +32,7 @@ const (
 	TopicDeleted    Reason = "source-topic-deleted"
 	TopicRecreated  Reason = "source-topic-recreated"
 	SourceTruncated Reason = "source-truncated"
+	SourceDiverged  Reason = "source-diverged" // the same topic has gone back without a new leader epoch, as after a restore
 	CannotSave      Reason = "lost-found-full" // a permitted truncation would discard more than lost-found can keep
 	MissedMarker    Reason = "missed-transaction-marker"
 )
@@ -39,7 +40,7 @@ const (
 // Stopped reports whether an operator has to act.
 func (r Reason) Stopped() bool {
 	switch r {
-	case ClusterChanged, TopicDeleted, TopicRecreated, SourceTruncated, CannotSave, MissedMarker:
+	case ClusterChanged, TopicDeleted, TopicRecreated, SourceTruncated, SourceDiverged, CannotSave, MissedMarker:
 		return true
 	}
 	return false
@@ -93,6 +94,7 @@ type Status struct {
 	Drained          bool         `json:"drained,omitempty"`
 	Divergence       *Divergence  `json:"divergence,omitempty"`
 	Lost             *Range       `json:"lost,omitempty"`
+	LostEarlier      int64        `json:"lostEarlier,omitempty"` // see Partition
 	Stale            bool         `json:"stale,omitempty"`
 	Takeover         *Takeover    `json:"takeover,omitempty"`
 	Aborted          []AbortedTxn `json:"aborted,omitempty"` // at most MaxAborted

@@ -36,17 +36,33 @@ func (c *Copier) Located(at Location, l Local, now time.Time) {
 		c.failf(NoSourceLeader, now, "the partition has no leader at the source")
 	case at.Epoch > maxSourceEpoch:
 		c.failf(SourceError, now, "the source's leader epoch %d is too large", at.Epoch)
+	case c.identified && c.suspected() && c.cfg.Partition.Rebuild && l.End > 0: // the epochs of a restored source prove nothing
+		c.sourceEpoch = at.Epoch
+		c.plan(Reset{Restart: true})
 	case c.identified && at.Epoch >= 0 && at.Epoch < max(last, c.sourceEpoch):
-		// A deposed leader could report a divergence that does not exist.
-		c.failf(NoSourceLeader, now, "the source's metadata has leader epoch %d, but %d was seen before", at.Epoch,
-			max(last, c.sourceEpoch))
+		c.locatedBehind(at.Epoch, l, now)
 	case at.Epoch >= 0 && at.Epoch < last:
 		c.suspect = true
 		c.failf(TopicRecreated, now, "the source's leader epoch %d is below the epoch %d of the copied records", at.Epoch, last)
 	default:
 		c.sourceEpoch, c.epochAbove = at.Epoch, max(c.epochAbove, at.Epoch) // invariant 3
+		c.behindSince = time.Time{}
 		c.beginProbing(l, now)
 	}
+}
+
+// locatedBehind handles an earlier leader epoch than the source has had. A deposed leader could report a divergence that does
+// not exist, so only an epoch that stays behind counts as a restore.
+func (c *Copier) locatedBehind(epoch model.LeaderEpoch, l Local, now time.Time) {
+	why, seen := NoSourceLeader, max(l.epochBefore(l.End), c.sourceEpoch)
+	if c.behindSince.IsZero() {
+		c.behindSince = now
+	}
+	if now.Sub(c.behindSince) >= staleMetadataMax {
+		why, c.sourceEpoch = SourceDiverged, epoch
+		c.regressed(l.End)
+	}
+	c.failf(why, now, "the source's metadata has leader epoch %d, but %d was seen before", epoch, seen)
 }
 
 func (c *Copier) beginProbing(l Local, now time.Time) {
@@ -60,7 +76,7 @@ func (c *Copier) beginProbing(l Local, now time.Time) {
 		c.probeEnd = min(l.End, p.From)
 	}
 	if l.epochBefore(c.probeEnd) == model.NoLeaderEpoch {
-		c.probed(false, l, now)
+		c.probed(l, now)
 	}
 }
 
@@ -73,26 +89,27 @@ func (c *Copier) EpochEnded(source replica.EpochEnd, l Local, now time.Time) {
 	cut := replica.DecideTruncation(source, c.probeEnd, c.probeEnd, l.Epochs)
 	progressed := cut.To < c.probeEnd
 	if c.probeEnd = cut.To; cut.Done || !progressed || l.epochBefore(cut.To) == model.NoLeaderEpoch {
-		c.probed(source.End != model.NoOffset, l, now)
+		c.probed(l, now)
 	}
 }
 
-// probed concludes the comparison of epochs. proven is false if one side has none.
-func (c *Copier) probed(proven bool, l Local, now time.Time) {
+// probed concludes the comparison of epochs. Equal epochs are no proof, so the records are compared next.
+func (c *Copier) probed(l Local, now time.Time) {
 	switch {
 	case c.probeEnd < l.End:
 		c.diverged(c.probeEnd, l, now)
 	case c.cfg.Partition.Rebuild && l.End > 0:
 		c.plan(Reset{Restart: true})
-	case l.empty() || proven && c.identified:
+	case l.empty() || c.comparison.done:
 		c.agree()
 	default:
-		c.phase = comparing
+		c.beginComparing(l)
 	}
 }
 
 func (c *Copier) agree() {
 	c.phase, c.suspect, c.forkChecked, c.divergence = copying, false, true, nil
+	c.regressedTo = nil
 	if c.reason.Stopped() {
 		c.reason, c.detail = Starting, ""
 	}
@@ -103,8 +120,8 @@ func (c *Copier) diverged(from model.Offset, l Local, now time.Time) {
 	last, permit := l.epochBefore(l.End), c.cfg.Partition.Permit
 	// Only a later epoch makes a follower that misses the truncation notice it.
 	if !l.empty() && (last == model.NoLeaderEpoch || c.sourceEpoch <= last) {
-		c.suspect, c.divergence = true, nil
-		c.failf(TopicRecreated, now, "the source's log ends at offset %d without a new leader epoch, and the mirror's at %d", from, l.End)
+		c.regressed(from)
+		c.failf(c.otherLog(), now, "the source's log ends at offset %d without a new leader epoch, and the mirror's at %d", from, l.End)
 		return
 	}
 	c.divergence = &Divergence{Range{from, l.End}, last}
@@ -129,7 +146,7 @@ func (c *Copier) planTruncation(r Reset, l Local) {
 func (c *Copier) Bounded(start, end model.Offset, l Local, now time.Time) {
 	requested, rejected := max(l.End, c.skipTo), c.outOfRange
 	if c.outOfRange = false; c.phase == comparing {
-		requested = l.End - 1
+		requested = c.comparison.next
 	}
 	switch {
 	case start < 0 || end < start || end > maxOffset:
@@ -141,16 +158,14 @@ func (c *Copier) Bounded(start, end model.Offset, l Local, now time.Time) {
 		c.confirming, c.confirmedAt = false, now
 	case start <= requested:
 		c.failf(SourceError, now, "the source rejected offset %d, although it has the offsets %d to %d", requested, start, end)
+	case c.phase == comparing && start < l.End:
+		c.comparison.next = start
 	case c.phase == comparing && c.suspected():
 		c.unproven(now)
 	default:
 		c.agree()
 		c.skipTo = start
 	}
-}
-
-func (c *Copier) unproven(now time.Time) {
-	c.failf(TopicRecreated, now, "the source's topic may have been recreated, and has no record in common with the mirror")
 }
 
 // Collides reports whether this cluster can have given a producer ID of the source to a local producer. next is the

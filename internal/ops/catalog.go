@@ -16,8 +16,9 @@ import (
 
 // Catalog is a cluster's ID and its topics.
 type Catalog struct {
-	ClusterID string
-	Topics    map[string]TopicState
+	ClusterID    string
+	Topics       map[string]TopicState
+	HighestEpoch int32 // of all partition leaders
 }
 
 // Catalog returns the named topics, or with nil all that the client may describe. It leaves out a topic that has an
@@ -40,6 +41,9 @@ func (a *Admin) Catalog(ctx context.Context, names []string) (Catalog, error) {
 	for _, rt := range resp.Topics {
 		if t := topicState(rt); rt.ErrorCode == 0 && len(t.Partitions) > 0 {
 			c.Topics[t.Name] = t
+		}
+		for _, p := range rt.Partitions {
+			c.HighestEpoch = max(c.HighestEpoch, p.LeaderEpoch)
 		}
 	}
 	return c, nil

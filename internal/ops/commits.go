@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/legible"
+	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 )
 
@@ -19,6 +20,7 @@ type Commit struct {
 	Offset      int64
 	LeaderEpoch int32 // -1 if unknown
 	Metadata    string
+	Mark        mirror.OffsetMark // only for MarkedOffsets and CopyOffsets
 }
 
 // Commits are the committed offsets of one group.
@@ -40,7 +42,8 @@ func (a *Admin) Committed(ctx context.Context, group string, stable bool) (Commi
 	commits := Commits{}
 	fetched.Each(func(o kadm.OffsetResponse) {
 		if o.At >= 0 {
-			commits[model.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = Commit{o.At, o.LeaderEpoch, o.Metadata}
+			tp := model.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+			commits[tp] = Commit{Offset: o.At, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
 		}
 	})
 	return commits, nil
@@ -60,10 +63,14 @@ func (a *Admin) CommitOffsets(ctx context.Context, group string, commits Commits
 		}
 		err = cmp.Or(err, requires(r.Err, acl.Read, acl.Topic, r.Topic))
 	}
+	return accepted, commitError(err, group)
+}
+
+func commitError(err error, group string) error {
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration) {
-		return accepted, codeErrorf(kerr.NonEmptyGroup, "group %s has active members", group)
+		return codeErrorf(kerr.NonEmptyGroup, "group %s has active members", group)
 	}
-	return accepted, requires(err, acl.Read, acl.Group, group)
+	return requires(err, acl.Read, acl.Group, group)
 }
 
 // HasMembers reports whether the listed state is that of a group with members.
@@ -96,7 +103,7 @@ func (a *Admin) capListed(ctx context.Context, groups []GroupSummary, limits Off
 			lowered := Commits{}
 			for tp, c := range commits {
 				if limit, ok := limits[tp]; ok && c.Offset > limit {
-					lowered[tp] = Commit{limit, -1, c.Metadata}
+					lowered[tp] = Commit{Offset: limit, LeaderEpoch: -1, Metadata: c.Metadata}
 				}
 			}
 			switch beyond[i] = len(lowered) > 0; {

@@ -20,7 +20,22 @@ type LogEnd struct {
 
 // LogEnds returns the high watermarks that it could read, and the first failure. A leader responds only in the given
 // leader epoch, unless that is -1.
-func (a *Admin) LogEnds(ctx context.Context, epochs map[model.TopicPartition]int32) (
+func (a *Admin) LogEnds(ctx context.Context, epochs map[model.TopicPartition]int32) (map[model.TopicPartition]LogEnd, error) {
+	return a.LogBounds(ctx, HighWatermark, epochs)
+}
+
+// Bound selects an offset of a log.
+type Bound uint8
+
+// The bounds.
+const (
+	HighWatermark Bound = iota
+	LastStable
+	LogStart
+)
+
+// LogBounds is LogEnds for any bound.
+func (a *Admin) LogBounds(ctx context.Context, bound Bound, epochs map[model.TopicPartition]int32) (
 	ends map[model.TopicPartition]LogEnd, first error) {
 	ends = map[model.TopicPartition]LogEnd{}
 	if len(epochs) == 0 {
@@ -28,13 +43,19 @@ func (a *Admin) LogEnds(ctx context.Context, epochs map[model.TopicPartition]int
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	req := kmsg.NewPtrListOffsetsRequest()
+	req, timestamp := kmsg.NewPtrListOffsetsRequest(), int64(latestTimestamp)
+	switch bound {
+	case LastStable:
+		req.IsolationLevel = 1
+	case LogStart:
+		timestamp = earliestTimestamp
+	}
 	for _, tp := range sortedPartitions(epochs) {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})
 		}
 		p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = tp.Partition, latestTimestamp, epochs[tp]
+		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = tp.Partition, timestamp, epochs[tp]
 		t.Partitions = append(t.Partitions, p)
 	}
 	for _, shard := range a.cl.RequestSharded(ctx, req) {

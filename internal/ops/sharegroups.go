@@ -215,7 +215,11 @@ func (a *Admin) storedSharePositions(ctx context.Context, group string) (SharePo
 // SetShareStarts sets start offsets, and counts the accepted ones. It discards the acknowledgements and delivery counts
 // of these partitions, and creates the group if necessary. The error matches kerr.NonEmptyGroup if the group has members.
 func (a *Admin) SetShareStarts(ctx context.Context, group string, starts Offsets) (accepted int, err error) {
-	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	return a.setShareStarts(ctx, kmsg.NewPtrAlterShareGroupOffsetsRequest(), group, starts)
+}
+
+func (a *Admin) setShareStarts(ctx context.Context, req *kmsg.AlterShareGroupOffsetsRequest, group string, starts Offsets) (
+	accepted int, err error) {
 	req.GroupID = group
 	for _, tp := range sortedPartitions(starts) {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {

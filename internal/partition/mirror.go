@@ -290,13 +290,13 @@ func (p *Partition) save(off model.Offset) error {
 	return saver.Save(p, off)
 }
 
-// LastBatch reads the batch at the log end. It returns nil if that is not on local disk.
-func (p *Partition) LastBatch() (last record.Batch) {
+// BatchAt reads the first batch that ends at or after an offset. It returns nil if that is not on local disk.
+func (p *Partition) BatchAt(off model.Offset) record.Batch {
 	end := p.log.End()
-	if end <= p.log.Start() {
+	if off < p.log.Start() || off >= end {
 		return nil
 	}
-	s, err := p.log.Read(end-1, end, 0, true)
+	s, err := p.log.Read(off, end, 0, true)
 	if err != nil {
 		return nil
 	}
@@ -305,10 +305,11 @@ func (p *Partition) LastBatch() (last record.Batch) {
 	if _, err := s.ReadInto(data); err != nil {
 		return nil
 	}
-	if last, _, err = record.Next(data); err != nil || last.CheckCRC() != nil {
+	b, _, err := record.Next(data)
+	if err != nil || b.CheckCRC() != nil {
 		return nil
 	}
-	return last
+	return b
 }
 
 // TakeOver aborts the source's open transactions and resets the producers whose IDs collide with local ones. It can be

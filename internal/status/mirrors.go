@@ -65,7 +65,11 @@ func mirrorReport(all report.Mirrors) *report.Mirrors {
 	for i := range kept {
 		kept[i].Aborted = nil
 	}
-	return &report.Mirrors{Partitions: kept, Syncs: all.Syncs}
+	syncs := slices.Clone(all.Syncs)
+	for i := range syncs {
+		syncs[i].LatestShareStarts = nil
+	}
+	return &report.Mirrors{Partitions: kept, Syncs: syncs}
 }
 
 // Mirrors lists the mirrors as the caller may see them. With a name, it returns only that one, with its topics.
@@ -147,7 +151,9 @@ func describeMirror(img *metadata.Image, m mirror.Mirror, reports map[model.Brok
 					Reason:        report.MirrorLeaderSilent,
 					HighWatermark: model.NoOffset, LogEnd: model.NoOffset, SourceEnd: model.NoOffset, LagRecords: -1}
 			}
-			s.Takeover = cmp.Or(mirror.PartitionOf(img, tp).Takeover, s.Takeover)
+			stored := mirror.PartitionOf(img, tp)
+			s.Takeover, s.Lost = cmp.Or(stored.Takeover, s.Takeover), cmp.Or(stored.Lost, s.Lost)
+			s.LostEarlier, s.Stale = stored.LostEarlier, s.Stale || stored.Stale
 			t.Statuses = append(t.Statuses, s)
 		}
 		t.MirrorLag = sumLag(t.Statuses)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -27,11 +28,14 @@ import (
 
 // settingFlags are the flags of create and alter.
 type settingFlags struct {
-	given    mirror.Settings
-	configs  []string
-	unset    []string
-	interval flags.Duration
-	set      *pflag.FlagSet
+	given     mirror.Settings
+	configs   []string
+	unset     []string
+	interval  flags.Duration
+	replicas  string
+	keepFor   flags.Duration
+	keepBytes string
+	set       *pflag.FlagSet
 }
 
 func (f *settingFlags) addSource(c *cobra.Command) {
@@ -55,7 +59,10 @@ func (f *settingFlags) add(c *cobra.Command) {
 	f.set.StringArrayVar(&s.Groups, "groups", nil, "copy the offsets of the groups that match this `REGEX`; repeatable (default: all)")
 	f.set.StringArrayVar(&s.ExcludeGroups, "exclude-groups", nil, "except those that match this `REGEX`; repeatable")
 	f.set.BoolVar(&s.ACLs, "acls", false, "copy the ACLs of those topics and groups, and of transactional IDs")
-	f.set.Int16Var(&s.ReplicationFactor, "replication-factor", 0, "replicas of new mirror topics (default: the cluster's)")
+	f.set.StringVar(&f.replicas, "replication-factor", "",
+		"replicas of new mirror topics: a number `N`, or source for the source topic's (default: the cluster's)")
+	f.set.Var(&f.keepFor, "keep-deleted", "keep deleted segments this long, for tidemark lost-found export-deleted (default: off)")
+	f.set.StringVar(&f.keepBytes, "keep-deleted-bytes", "", "`SIZE` of the deleted segments that each replica keeps (default 10GiB)")
 	f.addRetention(c)
 	f.set.BoolVar(&s.FollowTruncation, "follow-truncation", false,
 		"when the source truncates, move the copied records to lost-found instead of stopping")
@@ -79,13 +86,16 @@ func (f *settingFlags) apply(s mirror.Settings) (mirror.Settings, error) {
 		"source": func() { s.Source = g.Source }, "credentials": func() { s.Credentials = g.Credentials },
 		"topics": func() { s.Topics = patterns(g.Topics) }, "exclude-topics": func() { s.ExcludeTopics = patterns(g.ExcludeTopics) },
 		"groups": func() { s.Groups = patterns(g.Groups) }, "exclude-groups": func() { s.ExcludeGroups = patterns(g.ExcludeGroups) },
-		"acls": func() { s.ACLs = g.ACLs }, "replication-factor": func() { s.ReplicationFactor = g.ReplicationFactor },
+		"acls": func() { s.ACLs = g.ACLs }, "keep-deleted": func() { s.KeepDeletedMs = time.Duration(f.keepFor).Milliseconds() },
 		"keep-records": func() { s.KeepRecords = g.KeepRecords }, "follow-truncation": func() { s.FollowTruncation = g.FollowTruncation },
 		"sync-interval": func() { s.SyncIntervalMs = time.Duration(f.interval).Milliseconds() },
 	} {
 		if f.set.Changed(name) {
 			set()
 		}
+	}
+	if err := f.applyLimits(&s); err != nil {
+		return s, err
 	}
 	changes, err := flags.ParseConfigChanges(f.configs, f.unset)
 	if err != nil {
@@ -105,12 +115,28 @@ func (f *settingFlags) apply(s mirror.Settings) (mirror.Settings, error) {
 		return s, command.Usagef("--topics is empty; to mirror all topics, use --topics '.*'")
 	case slices.ContainsFunc(s.Topics, isList):
 		return s, command.Usagef("--topics takes a regular expression, and no topic name has a comma; repeat the flag, or use 'a|b'")
-	case f.set.Changed("replication-factor") && s.ReplicationFactor < 1:
-		return s, command.Usagef("--replication-factor %d: expected at least 1", s.ReplicationFactor)
 	case f.set.Changed("sync-interval") && time.Duration(f.interval) < metasync.MinInterval:
 		return s, command.Usagef("--sync-interval: expected at least %v", metasync.MinInterval)
 	}
 	return s, nil
+}
+
+func (f *settingFlags) applyLimits(s *mirror.Settings) error {
+	if f.set.Changed("replication-factor") {
+		n, err := strconv.ParseInt(f.replicas, 0, 16)
+		s.ReplicationFactor, s.SourceReplication = int16(n), f.replicas == "source"
+		if !s.SourceReplication && (err != nil || n < 1) {
+			return command.Usagef("--replication-factor %s: expected at least 1, or source", legible.Line(f.replicas))
+		}
+	}
+	if f.set.Changed("keep-deleted-bytes") {
+		n, err := flags.ParseSize(f.keepBytes)
+		if err != nil || n < 1 {
+			return command.Usagef("--keep-deleted-bytes %q: expected a size above 0, such as 50GiB", f.keepBytes)
+		}
+		s.KeepDeletedBytes = n
+	}
+	return nil
 }
 
 func isList(pattern string) bool {
@@ -180,7 +206,7 @@ func (t *target) configure(ctx context.Context, action mirror.Action, s mirror.S
 		err = errors.Join(t.validate(ctx, r), ops.ProblemsError(check.Problems))
 	}
 	if err == nil {
-		err = t.checkTopicSettings(ctx, s)
+		err = t.checkTopicSettings(ctx, s, &check)
 	}
 	if err != nil {
 		return err
@@ -204,13 +230,16 @@ func (t *target) configure(ctx context.Context, action mirror.Action, s mirror.S
 			}); err != nil {
 				return err
 			}
+			if err := t.checkStored(ctx, s); err != nil {
+				return err
+			}
 			return t.until(ctx, catchUp())
 		}})
 }
 
 // checkTopicSettings has the controller validate --replication-factor and --config, which would otherwise fail only in the
-// metadata sync. A principal that may not create topics cannot have that.
-func (t *target) checkTopicSettings(ctx context.Context, s mirror.Settings) error {
+// metadata sync. A principal that may not create topics cannot have that. It adds warnings to check.
+func (t *target) checkTopicSettings(ctx context.Context, s mirror.Settings, check *report.MirrorCheck) error {
 	probe := ops.NewTopic{Name: "tidemark-mirror-check-" + t.name, Partitions: 1, ReplicationFactor: -1, Configs: map[string]*string{},
 		ValidateOnly: true}
 	if s.ReplicationFactor > 0 {
@@ -219,9 +248,42 @@ func (t *target) checkTopicSettings(ctx context.Context, s mirror.Settings) erro
 	for key, value := range s.Configs {
 		probe.Configs[key] = &value
 	}
-	_, err := t.admin.CreateTopic(ctx, probe)
+	created, err := t.admin.CreateTopic(ctx, probe)
 	if _, denied := errors.AsType[*ops.AuthorizationError](err); err != nil && !denied {
 		return fmt.Errorf("the mirror's topics cannot be created with these settings: %w", err)
+	}
+	replicas, advice := int(max(created.ReplicationFactor, s.ReplicationFactor)), "use --replication-factor source"
+	if s.SourceReplication {
+		replicas, advice = check.Brokers, "this cluster has too few brokers"
+	}
+	var fewer []report.MirrorShortfall
+	for _, topic := range check.Topics {
+		if 0 < replicas && replicas < topic.ReplicationFactor {
+			fewer = append(fewer, report.MirrorShortfall{Topic: topic.Topic, Here: replicas, Source: topic.ReplicationFactor})
+		}
+	}
+	if len(fewer) > 0 {
+		check.Warnings = append(check.Warnings,
+			"new mirror topics get fewer replicas than in the source; "+advice+": "+someOf(replicaNames(fewer)))
+	}
+	if s.KeepDeletedMs == 0 && s.KeepDeletedBytes > 0 {
+		check.Warnings = append(check.Warnings, "--keep-deleted-bytes has no effect without --keep-deleted")
+	}
+	if s.KeepDeletedMs > 0 && strings.EqualFold(s.Configs["remote.storage.enable"], "true") {
+		check.Warnings = append(check.Warnings, "--keep-deleted keeps only local segments; to protect tiered ones, use --keep-records")
+	}
+	return nil
+}
+
+// checkStored detects a controller of release 0.4, which drops the settings that it does not know.
+func (t *target) checkStored(ctx context.Context, want mirror.Settings) error {
+	if !want.SourceReplication && want.KeepDeletedMs == 0 {
+		return nil
+	}
+	m, err := t.describe(ctx)
+	if err == nil && !m.SettingsHidden && !m.Settings.SourceReplication && m.Settings.KeepDeletedMs == 0 {
+		return fmt.Errorf("mirror %s runs without --keep-deleted and --replication-factor source; upgrade the controllers, and set them "+
+			"with tidemark mirrors alter", t.name)
 	}
 	return nil
 }
@@ -239,6 +301,9 @@ func printCheck(w io.Writer, s mirror.Settings, check report.MirrorCheck) error 
 
 // offsetsPatience is how long after the start of the metadata sync a failure to copy the group offsets may still pass.
 const offsetsPatience = 2 * time.Minute
+
+// holdPatience is how long --wait lets a transaction hold the group offsets back. It may stay open for much longer.
+const holdPatience = 15 * time.Second
 
 // catchUp returns the progress of a first copy. It fails if that cannot finish without an operator.
 func catchUp() func(*report.Mirror) (change.Progress, error) {
@@ -267,7 +332,11 @@ func catchUp() func(*report.Mirror) (change.Progress, error) {
 				p.Text += ": " + m.Sync.Problems[0].String()
 			}
 		case !m.Sync.OffsetsCopied || m.Sync.PendingTopics > 0:
-			if p.Text = "copying the group offsets"; len(m.Sync.Problems) == 0 {
+			p.Text = "copying the group offsets" + holdClause(m.Sync.HeldBy)
+			if len(m.Sync.Problems) == 0 {
+				if h := m.Sync.HeldBy; h != nil && h.OpenTransaction && m.Sync.OffsetsAgeMs > holdPatience.Milliseconds() {
+					p = change.Progress{Text: output.Count(len(m.Topics), "topic") + " caught up" + holdClause(h), Finished: true}
+				}
 				break
 			}
 			if p.Text += ": " + m.Sync.Problems[0].String(); m.Sync.OffsetsAgeMs > offsetsPatience.Milliseconds() {

@@ -123,7 +123,7 @@ func printMirror(w io.Writer, m *report.Mirror, partitions bool) error {
 	if err := output.Table(w, header, rows); err != nil {
 		return err
 	}
-	return printLines(w, slices.Concat(causes(m), losses(m), outcomeOf(m).lines(), syncNotes(m.Sync)))
+	return printLines(w, slices.Concat(causes(m), risksOf(m).lines(), outcomeOf(m).lines(), syncNotes(m.Sync)))
 }
 
 // printLines prints a paragraph after an empty line, if there is one.
@@ -156,6 +156,9 @@ func printSettings(w io.Writer, m *report.Mirror) {
 	for flag, set := range map[string]bool{"--acls": s.ACLs, "--keep-records": s.KeepRecords, "--follow-truncation": s.FollowTruncation,
 		"--credentials " + s.Credentials:                         s.Credentials != "",
 		fmt.Sprint("--replication-factor ", s.ReplicationFactor): s.ReplicationFactor > 0,
+		"--replication-factor source":                            s.SourceReplication,
+		"--keep-deleted " + seconds(s.KeepDeletedMs):             s.KeepDeletedMs > 0,
+		fmt.Sprint("--keep-deleted-bytes ", s.KeepDeletedBytes):  s.KeepDeletedBytes > 0,
 		"--sync-interval " + seconds(s.SyncIntervalMs):           s.SyncIntervalMs > 0} {
 		if set {
 			options = append(options, flag)
@@ -180,10 +183,11 @@ func printSettings(w io.Writer, m *report.Mirror) {
 	case m.Sync == nil || m.Sync.Rounds == 0:
 		field("Offsets", "the metadata sync has not reported")
 	case !m.Sync.OffsetsCopied:
-		field("Offsets", fmt.Sprintf("not copied since broker %d took over the sync %s ago", m.Sync.Broker, seconds(m.Sync.OffsetsAgeMs)))
+		field("Offsets", fmt.Sprintf("not copied since broker %d took over the sync %s ago%s", m.Sync.Broker, seconds(m.Sync.OffsetsAgeMs),
+			holdClause(m.Sync.HeldBy)))
 	default:
 		field("Offsets", fmt.Sprintf("%s, copied %s ago by broker %d%s", output.Count(m.Sync.Groups, "group"),
-			seconds(m.Sync.OffsetsAgeMs), m.Sync.Broker, pendingClause(m.Sync.PendingTopics)))
+			seconds(m.Sync.OffsetsAgeMs), m.Sync.Broker, pendingClause(m.Sync.PendingTopics)+holdClause(m.Sync.HeldBy)))
 	}
 }
 
@@ -211,27 +215,6 @@ func causes(m *report.Mirror) (lines []string) {
 		if lines = append(lines, fmt.Sprintf("%s: %s. %s", someOf(names[reason]), cause, advice)); details[reason] != "" {
 			lines = append(lines, "  "+details[reason])
 		}
-	}
-	return lines
-}
-
-// losses lists what the source deleted before it was copied.
-func losses(m *report.Mirror) (lines []string) {
-	var lost, stale []string
-	for _, s := range statuses(m) {
-		if s.Lost != nil {
-			lost = append(lost, fmt.Sprintf("%s (offsets %d to %d)", partitionName(&s), s.Lost.From, s.Lost.To-1))
-		}
-		if s.Stale {
-			stale = append(stale, partitionName(&s))
-		}
-	}
-	if len(lost) > 0 {
-		lines = append(lines, "The source deleted these records before they were copied: "+someOf(lost))
-	}
-	if len(stale) > 0 {
-		lines = append(lines, "These compacted partitions missed tombstones or were truncated, so their keys may differ from the "+
-			"source's; copy them again with tidemark mirrors resume --rebuild: "+someOf(stale))
 	}
 	return lines
 }

@@ -1,15 +1,17 @@
 package mirrors
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/cli/change"
 	"tidemark/internal/cli/command"
+	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
@@ -78,6 +80,9 @@ const failoverHelp = `Make topics writable without the source. Records that were
 missing here, and transactions that are open are aborted. A transaction can end
 up committed in one partition and aborted in another.
 
+Groups continue at the last consistent cut: the offsets up to which the copy has
+all that they had written. They may process records again, but skip none.
+
 The command waits until the topics are writable, and reports the last known lag
 and the aborted transactions. If it is interrupted, run it again.`
 
@@ -92,13 +97,29 @@ type failoverPlan struct {
 	PendingTopics    int      `json:"pendingTopics"`    // see report.MirrorSync
 	Outcome          *outcome `json:"outcome,omitempty"`
 
+	// Lagging are the offsets behind LagRecords.
+	Lagging []report.MirrorRange   `json:"lagging,omitempty"`
+	HeldBy  *report.MirrorHold     `json:"heldBy,omitempty"`
+	Groups  []metasync.GroupChoice `json:"groups"`
+	Latest  []string               `json:"latestOffsets,omitempty"` // the groups of --latest-offsets
+	// GroupsAtRisk may skip input whose output is missing here.
+	GroupsAtRisk []string `json:"groupsAtRisk,omitempty"`
+	// Problems are what else the metadata sync could not copy.
+	Problems []report.MirrorProblem `json:"problems,omitempty"`
+	risks
+
+	notes     []string
 	reachable bool
 }
 
 func newFailover(env command.Env) *cobra.Command {
 	t := &target{env: env}
+	var latest []string
 	c := t.command(&cobra.Command{Use: "failover NAME", Short: "Make mirror topics writable without the source", Long: failoverHelp,
-		Example: "  tidemark mirrors failover dr --dry-run"}, t.failover)
+		Example: "  tidemark mirrors failover dr --dry-run"}, func(ctx context.Context) error { return t.failover(ctx, latest) })
+	c.Flags().StringSliceVar(&latest, "latest-offsets", nil,
+		"continue this `GROUP` at its latest offsets instead of the cut; it skips input whose output was not copied")
+	flags.NonEmpty(c, "latest-offsets")
 	t.addTopicFlag(c)
 	t.change.Add(c)
 	t.wait.Add(c, "the topics are writable")
@@ -111,9 +132,16 @@ func planFailover(m *report.Mirror) *failoverPlan {
 	if m.Sync != nil && m.Sync.OffsetsCopied {
 		p.OffsetsAgeMs, p.PendingTopics = m.Sync.OffsetsAgeMs, m.Sync.PendingTopics
 	}
+	if m.Sync != nil {
+		p.HeldBy, p.Problems, p.notes = m.Sync.HeldBy, m.Sync.Problems, syncNotes(m.Sync)
+	}
 	for _, s := range statuses(m) {
 		if !follows(s.State) {
 			continue
+		}
+		if s.LagRecords > 0 {
+			p.Lagging = append(p.Lagging, report.MirrorRange{Topic: s.Topic, Partition: s.Partition,
+				Range: mirror.Range{From: s.HighWatermark, To: s.SourceEnd}})
 		}
 		p.LagRecords, p.LagMs = p.LagRecords+max(s.LagRecords, 0), max(p.LagMs, s.LagMs)
 		if p.OpenTransactions += s.OpenTransactions; s.LagRecords < 0 {
@@ -126,8 +154,8 @@ func planFailover(m *report.Mirror) *failoverPlan {
 
 func (p *failoverPlan) print(w io.Writer) error {
 	if len(p.Topics) == 0 {
-		_, err := fmt.Fprintf(w, "Mirror %s has no topic left that follows the source.\n", p.Mirror)
-		return err
+		fmt.Fprintf(w, "Mirror %s has no topic left that follows the source.\n", p.Mirror)
+		return printLines(w, p.groupLines())
 	}
 	if err := p.printer("Fail over")(w); err != nil {
 		return err
@@ -136,18 +164,109 @@ func (p *failoverPlan) print(w io.Writer) error {
 	if p.Unknown > 0 {
 		lag += ", and unknown for " + output.Count(p.Unknown, "partition")
 	}
-	offsets := "unknown. Check them with tidemark groups describe before you start the consumers."
+	offsets := "unknown. Check them with tidemark groups describe before you start the consumers"
 	if p.OffsetsAgeMs >= 0 {
 		offsets = seconds(p.OffsetsAgeMs) + pendingClause(p.PendingTopics)
 	}
-	_, err := fmt.Fprintf(w, "Last known lag: %s. What the source received in the last %s may be missing too.\n"+
+	offsets += legible.Line(holdClause(p.HeldBy))
+	fmt.Fprintf(w, "Last known lag: %s. What the source received in the last %s may be missing too.\n"+
 		"Open transactions to abort: %d\nAge of the group offsets: %s\n", lag, seconds(p.LagMs), p.OpenTransactions, offsets)
-	return err
+	var lines []string
+	if len(p.Lagging) > 0 {
+		lines = append(lines, "These offsets are not copied yet: "+someOf(rangeNames(p.Lagging)))
+	}
+	if !p.CoverageKnown {
+		lines = append(lines, "Whole topics may be missing: the metadata sync has not listed the source's topics since it started.")
+	}
+	return printLines(w, slices.Concat(lines, p.risks.lines(), p.notes, p.groupLines()))
 }
 
-func (t *target) failover(ctx context.Context) error {
+func (p *failoverPlan) groupLines() (lines []string) {
+	var repeat []string
+	for _, g := range p.Groups {
+		if g.Behind > 0 && !slices.Contains(p.Latest, g.Group) {
+			repeat = append(repeat, fmt.Sprintf("%s (%s)", g.Group, output.Count(int(g.Behind), "offset")))
+		}
+	}
+	if len(repeat) > 0 {
+		lines = append(lines, "These groups read records again; if one writes to no mirrored topic, name it in --latest-offsets: "+
+			someOf(repeat))
+	}
+	if len(p.GroupsAtRisk) > 0 {
+		lines = append(lines, "These groups may skip input whose output is missing; to rewind one, use tidemark groups reset-offsets: "+
+			someOf(p.GroupsAtRisk))
+	}
+	return lines
+}
+
+// chooseOffsets adds the groups to the plan.
+func (p *failoverPlan) chooseOffsets(groups []metasync.GroupChoice, latest []string) error {
+	p.Groups, p.Latest = groups, latest
+	for _, id := range latest {
+		if !slices.ContainsFunc(groups, func(g metasync.GroupChoice) bool { return g.Group == id }) {
+			return fmt.Errorf("--latest-offsets: found no offsets of group %q in these topics; run tidemark groups list", id)
+		}
+	}
+	// Until its first cut, a topic can have the offsets of a drill or of an earlier role.
+	all := len(p.Topics) > 0 && (p.maySkip() || p.PendingTopics > 0 || p.OffsetsAgeMs < 0)
+	for _, g := range groups {
+		if all || (g.Behind > 0 && slices.Contains(latest, g.Group)) {
+			p.GroupsAtRisk = append(p.GroupsAtRisk, g.Group)
+		}
+	}
+	return nil
+}
+
+func latestShareStarts(m *report.Mirror) []report.MirrorOffset {
+	if m.Sync == nil {
+		return nil
+	}
+	return m.Sync.LatestShareStarts
+}
+
+// latestTimeout covers the election of a group coordinator.
+const latestTimeout = 30 * time.Second
+
+func (t *target) applyFailover(ctx context.Context, r mirror.Request, p *failoverPlan, offsets *metasync.Baseline) error {
+	results, err := t.admin.AlterMirror(ctx, r)
+	if err != nil {
+		return err
+	}
+	t.awaitBrokers(ctx, noTopicIs(mirror.Mirroring, mirror.Paused, mirror.Draining))
+	progress := promotion()
+	var last *report.Mirror
+	err = t.until(ctx, func(m *report.Mirror) (change.Progress, error) {
+		last, p.Outcome = m, outcomeOf(m)
+		return progress(m)
+	})
+	if err != nil || last == nil {
+		return err
+	}
+	if t.conn.Output != "json" {
+		for _, line := range p.Outcome.lines() {
+			fmt.Fprintln(t.env.Out, legible.Line(line))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, latestTimeout)
+	defer cancel()
+	if err := offsets.LowerToForks(ctx, results, statuses(last)); err != nil {
+		t.env.Warn(err.Error())
+	}
+	if err := offsets.UseLatest(ctx, p.Latest, statuses(last), latestShareStarts(last)); err != nil {
+		return fmt.Errorf("the topics are writable, but some groups are still at the cut; stop them and run the command again: %w", err)
+	}
+	return nil
+}
+
+func (t *target) failover(ctx context.Context, latest []string) error {
+	if len(latest) > 0 && !t.wait.Wait {
+		return command.Usagef("--latest-offsets applies once the topics are writable, so it cannot be used with --wait=false")
+	}
 	m, err := t.describe(ctx)
-	r := t.request(mirror.Failover)
+	r, whole := t.request(mirror.Failover), m
+	if err == nil && len(t.topics) > 0 { // an application may write to the other topics
+		whole, err = t.admin.Mirror(ctx, t.name)
+	}
 	if err == nil {
 		err = t.validate(ctx, r)
 	}
@@ -155,30 +274,16 @@ func (t *target) failover(ctx context.Context) error {
 		return err
 	}
 	p := planFailover(&m)
-	c := change.Plan{JSON: p, Print: p.print, Done: "The failover has started.", Apply: func() error {
-		offsets, capErr := t.capOffsets(ctx, &m)
-		results, err := t.admin.AlterMirror(ctx, r)
-		if err != nil {
-			return err
-		}
-		offsets.FailedOver(results)
-		t.awaitBrokers(ctx, noTopicIs(mirror.Mirroring, mirror.Paused, mirror.Draining))
-		progress := promotion()
-		var forkErr error
-		err = t.until(ctx, func(m *report.Mirror) (change.Progress, error) {
-			ctx, cancel := context.WithTimeout(ctx, metasync.StepTimeout)
-			defer cancel()
-			p.Outcome, forkErr = outcomeOf(m), offsets.LowerToForks(ctx, statuses(m))
-			return progress(m)
-		})
-		t.warnOfOffsets(offsets.Beyond(), cmp.Or(capErr, forkErr))
-		if err == nil && p.Outcome != nil && t.conn.Output != "json" {
-			for _, line := range p.Outcome.lines() {
-				fmt.Fprintln(t.env.Out, legible.Line(line))
-			}
-		}
+	p.risks = risksOf(&whole)
+	offsets, err := metasync.ReadBaseline(ctx, t.admin, topicNames(&m, func(mirror.State) bool { return true }), ops.ForEach)
+	if err != nil {
+		t.env.Warn("the plan may omit groups: " + err.Error())
+	}
+	if err := p.chooseOffsets(offsets.Choices(latestShareStarts(&m)), latest); err != nil {
 		return err
-	}}
+	}
+	c := change.Plan{JSON: p, Print: p.print, Done: "The failover has started.",
+		Apply: func() error { return t.applyFailover(ctx, r, p, offsets) }}
 	if t.wait.Wait {
 		c.Done = "The topics are writable. Start the clients with this cluster's address, and keep them away from the source."
 	}
@@ -189,28 +294,4 @@ func (t *target) failover(ctx context.Context) error {
 		t.env.Warn("the source still responds; tidemark mirrors promote would lose nothing")
 	}
 	return t.change.Run(ctx, t.env, t.conn.Output, c)
-}
-
-// capOffsets covers logs that have become shorter than a group's offset. It describes the mirror after it has read the
-// offsets, so that a consumer's progress in between cannot look like that.
-func (t *target) capOffsets(ctx context.Context, planned *report.Mirror) (*metasync.Baseline, error) {
-	readOnly := topicNames(planned, func(s mirror.State) bool { return s != mirror.Promoted })
-	offsets, readErr := metasync.ReadBaseline(ctx, t.admin, readOnly, ops.ForEach)
-	ctx, cancel := context.WithTimeout(ctx, metasync.StepTimeout)
-	defer cancel()
-	m, err := t.describe(ctx)
-	if err == nil {
-		err = offsets.LowerToLogEnds(ctx, statuses(&m))
-	}
-	return offsets, cmp.Or(readErr, err)
-}
-
-func (t *target) warnOfOffsets(beyond []string, err error) {
-	if err != nil {
-		t.env.Warn("cannot check that no group offset is beyond the end of its partition: " + err.Error())
-	}
-	if len(beyond) > 0 {
-		t.env.Warn("these groups have an offset beyond the copied records, and may skip new records; stop their consumers and run " +
-			"tidemark groups reset-offsets: " + someOf(beyond))
-	}
 }

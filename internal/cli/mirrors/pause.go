@@ -84,7 +84,7 @@ func newResume(env command.Env) *cobra.Command {
 	t.addTopicFlag(c)
 	c.Flags().BoolVar(&f.truncate, "truncate", false, "move records that the source has truncated to lost-found, and follow it again")
 	c.Flags().BoolVar(&f.unsaved, "discard-unsaved", false, "with --truncate or --rebuild: also discard records that have no other copy")
-	c.Flags().BoolVar(&f.rebuild, "rebuild", false, "copy the partitions again whose keys or transactions may differ from the source's")
+	c.Flags().BoolVar(&f.rebuild, "rebuild", false, "copy the partitions again whose records may differ from the source's")
 	t.change.Add(c)
 	t.wait.Add(c, "the topics have caught up")
 	return c
@@ -147,7 +147,7 @@ func (t *target) planResume(ctx context.Context, m *report.Mirror, f resumeFlags
 				permits[s.Partition], p.limits[model.TopicPartition{Topic: s.Topic, Partition: s.Partition}] = permit, int64(d.From)
 				p.Discard = append(p.Discard, report.MirrorRange{Topic: s.Topic, Partition: s.Partition, Range: d.Range})
 			}
-			if f.rebuild && (s.Stale || s.Reason == mirror.MissedMarker) && follows(s.State) {
+			if f.rebuild && (s.Stale || s.Reason == mirror.MissedMarker || s.Reason == mirror.SourceDiverged) && follows(s.State) {
 				rebuild, p.Rebuild = append(rebuild, s.Partition), append(p.Rebuild, partitionName(&s))
 			}
 		}

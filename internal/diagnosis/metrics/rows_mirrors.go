@@ -22,7 +22,7 @@ var mirrorRows = []*Metric{
 	{Name: "tidemark_mirror_stopped_partitions", Labels: []string{"mirror"},
 		Help: "mirror partitions that this broker leads and that copy nothing until an operator acts", each: mirrorStopped},
 	{Name: "tidemark_mirror_offset_sync_age_seconds", Labels: []string{"mirror"},
-		Help: "time since all group offsets were last copied, or since this broker took over the metadata sync", each: mirrorSyncAge},
+		Help: "age of the applied cut of group offsets, or time since this broker took over the metadata sync", each: mirrorSyncAge},
 	{Name: "tidemark_mirror_sync_problems", Labels: []string{"mirror"},
 		Help: "topics, configs, groups and ACLs that the last round of the metadata sync could not copy, up to 100", each: mirrorProblems},
 	{Name: "tidemark_mirror_late_records", Labels: []string{"mirror"},

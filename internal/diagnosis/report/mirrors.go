@@ -22,11 +22,19 @@ type MirrorSync struct {
 	Mirror string         `json:"mirror"`
 	Broker model.BrokerID `json:"broker"`
 	Rounds int64          `json:"rounds"` // that this broker has finished
-	// OffsetsAgeMs is the time since the last round that copied all group offsets, or without OffsetsCopied since this broker
-	// took over the sync.
+	// OffsetsAgeMs is the age of the last consistent cut that was applied to all groups, or without OffsetsCopied the time since
+	// this broker took over the sync.
 	OffsetsAgeMs  int64 `json:"offsetsAgeMs"`
 	OffsetsCopied bool  `json:"offsetsCopied"`
-	// PendingTopics counts the topics whose offsets this broker has not copied since they caught up or stopped. Earlier copies are capped.
+	// HeldBy is the partition that the next cut waits for.
+	HeldBy *MirrorHold `json:"heldBy,omitempty"`
+	// LatestShareStarts are the source's start offsets that are above the cut. Those of consumer groups are stored with their offsets.
+	LatestShareStarts []MirrorOffset `json:"latestShareStarts,omitempty"`
+	// Coverage is nil until this broker has reached the source.
+	Coverage *MirrorCoverage `json:"coverage,omitempty"`
+	// Origin is nil unless the source mirrors some of the topics from another cluster, or may do so.
+	Origin *MirrorOrigin `json:"origin,omitempty"`
+	// PendingTopics counts the topics whose offsets this broker has not copied since they caught up or stopped.
 	PendingTopics int `json:"pendingTopics,omitempty"`
 	// Topics counts the source's topics that the mirror selects, and Groups the groups that have offsets in them.
 	Topics int `json:"topics"`
@@ -47,6 +55,54 @@ type MirrorSync struct {
 	LateRecords int64         `json:"lateRecords,omitempty"`
 	// LateCheckedAt is when the source last reported the ends of all promoted partitions.
 	LateCheckedAt time.Time `json:"lateCheckedAt,omitzero"`
+}
+
+// MirrorHold is a partition whose last stable offset has not reached a cut. An unknown offset is -1.
+type MirrorHold struct {
+	Topic      string `json:"topic"`
+	Partition  int32  `json:"partition"`
+	LastStable int64  `json:"lastStableOffset"`
+	Required   int64  `json:"requiredOffset"`
+	// OpenTransaction means that the records are copied, but a transaction among them has not ended.
+	OpenTransaction bool `json:"openTransaction,omitempty"`
+}
+
+// MirrorOffset is a group's position in a partition.
+type MirrorOffset struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// MirrorCoverage compares the copy with the source's last known topics. A count includes what its list leaves out.
+type MirrorCoverage struct {
+	// Uncopied are the selected topics of which the mirror lacks some or all partitions.
+	Uncopied      []MirrorShortfall `json:"uncopiedTopics,omitempty"`
+	UncopiedCount int               `json:"uncopiedCount,omitempty"`
+	// FewerReplicas are the topics whose replication factor is below the source's.
+	FewerReplicas      []MirrorShortfall `json:"fewerReplicas,omitempty"`
+	FewerReplicasCount int               `json:"fewerReplicasCount,omitempty"`
+	// BehindCut has the offsets that the applied cut relies on, but that a resumed or rebuilt partition lacks.
+	BehindCut []MirrorRange `json:"behindCut,omitempty"`
+}
+
+// MirrorShortfall is a topic's number of partitions or replicas in both clusters.
+type MirrorShortfall struct {
+	Topic  string `json:"topic"`
+	Here   int    `json:"here"`
+	Source int    `json:"source"`
+}
+
+// MirrorOrigin is the lag behind the first cluster of a chain of mirrors.
+type MirrorOrigin struct {
+	// Unknown says why the other fields are not set.
+	Unknown   string `json:"unknown,omitempty"`
+	ClusterID string `json:"clusterId,omitempty"` // of the origin with the highest lag
+	// LagMs and LagRecords add up the last known lags. LagMs also includes the time since they were read.
+	// Both are -1 if unknown.
+	LagMs      int64 `json:"lagMs"`
+	LagRecords int64 `json:"lagRecords"`
 }
 
 // MirrorProblem is something that the metadata sync could not copy. Message names neither the topic nor the group.
@@ -162,6 +218,8 @@ type MirrorCheck struct {
 	Groups          int             `json:"groups"`
 	Problems        []MirrorProblem `json:"problems,omitempty"` // reasons not to create the mirror
 	Warnings        []string        `json:"warnings,omitempty"`
+	// Brokers counts the registered brokers of this cluster. A broker of release 0.4 reports 0.
+	Brokers int `json:"brokers,omitempty"`
 	// Failback is set on request: the source's mirror of this cluster, without the topics that are not promoted.
 	Failback *Mirror `json:"failback,omitempty"`
 	// Shorter has the topics of a failback of which the source keeps less than this cluster.
@@ -170,6 +228,7 @@ type MirrorCheck struct {
 
 // CheckedTopic is a topic of the source that a mirror selects.
 type CheckedTopic struct {
-	Topic      string `json:"topic"`
-	Partitions int    `json:"partitions"`
+	Topic             string `json:"topic"`
+	Partitions        int    `json:"partitions"`
+	ReplicationFactor int    `json:"replicationFactor,omitempty"`
 }

@@ -3,36 +3,26 @@ package metasync
 import (
 	"cmp"
 	"context"
-	"errors"
-	"maps"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/mirror"
 	"tidemark/internal/ops"
 )
 
 const (
-	// StepTimeout limits each step that lowers offsets, so that an unavailable broker delays a failover only briefly.
+	// StepTimeout limits each step that reads offsets, so that an unavailable broker delays a failover only briefly.
 	StepTimeout = 3 * time.Second
 	// firstReadTimeout keeps an unresponsive coordinator from using up the time for the other coordinators' groups.
 	firstReadTimeout = 500 * time.Millisecond
 )
 
-// Baseline has this cluster's group offsets from before a failover. No such offset can be progress beyond the fork, so
-// a Baseline may lower it, whichever worker or consumer committed it.
-//
-// An offset's leader epoch would not prove that: some clients commit their progress with the epoch that they started from.
+// Baseline has this cluster's group offsets from before a failover.
 type Baseline struct {
 	forEach func(n int, do func(i int) error) []error
 	groups  []baselineGroup
-	// ends has the partitions that were still read-only after the offsets were read, with the last known log end or fork, or -1.
-	ends ops.Offsets
-	// failedOver has the topics of which the controller's response proves that for every partition.
-	failedOver map[string]bool
 }
 
 type baselineGroup struct {
@@ -49,7 +39,7 @@ func ReadBaseline(ctx context.Context, local Cluster, topics []string, forEach f
 	ctx, cancel = context.WithTimeout(ctx, StepTimeout)
 	defer cancel()
 	slices.SortFunc(listed, func(a, b ops.GroupSummary) int { return strings.Compare(a.ID, b.ID) })
-	b, wanted := &Baseline{forEach: forEach, groups: make([]baselineGroup, len(listed)), ends: ops.Offsets{}}, map[string]bool{}
+	b, wanted := &Baseline{forEach: forEach, groups: make([]baselineGroup, len(listed))}, map[string]bool{}
 	for _, name := range topics {
 		wanted[name] = true
 	}
@@ -73,83 +63,44 @@ func ReadBaseline(ctx context.Context, local Cluster, topics []string, forEach f
 	return b, cmp.Or(err, cmp.Or(errs...))
 }
 
-// LowerToLogEnds precedes the failover. The statuses must be newer than the Baseline. A log that is still catching up may
-// reach an offset before the failover, so it is left to LowerToForks.
-func (b *Baseline) LowerToLogEnds(ctx context.Context, statuses []mirror.Status) error {
-	limits := ops.Offsets{}
-	for _, s := range statuses {
-		if s.State == mirror.Promoted || s.Takeover != nil {
-			continue
-		}
-		tp := partition{Topic: s.Topic, Partition: s.Partition}
-		switch b.ends[tp] = int64(s.LogEnd); s.Reason {
-		case mirror.Starting, mirror.CatchingUp, mirror.Throttled, mirror.AwaitsEpoch, mirror.AwaitsReplicas:
-		default:
-			limits[tp] = int64(s.LogEnd)
-		}
-	}
-	return b.lower(ctx, limits)
-}
-
-// FailedOver takes the response to the failover. A topic that it changed was still read-only, even if LowerToLogEnds has not seen it.
-func (b *Baseline) FailedOver(results []mirror.TopicResult) {
-	b.failedOver = map[string]bool{}
+// LowerToForks covers a failover during a rolling upgrade: a coordinator of release 0.4 does not limit offsets to the fork.
+// results is the response to the failover. A topic that it has changed was still read-only when the Baseline was read.
+func (b *Baseline) LowerToForks(ctx context.Context, results []mirror.TopicResult, statuses []mirror.Status) error {
+	forks, changed := ops.Offsets{}, map[string]bool{}
 	for _, t := range results {
-		b.failedOver[t.Name] = t.Changed
+		changed[t.Name] = t.Changed
 	}
-}
-
-// LowerToForks follows the failover, and can be repeated while it progresses. It sends no request unless an offset exceeds its fork.
-func (b *Baseline) LowerToForks(ctx context.Context, statuses []mirror.Status) error {
-	forks := ops.Offsets{}
 	for _, s := range statuses {
-		tp := partition{Topic: s.Topic, Partition: s.Partition}
-		if _, wasReadOnly := b.ends[tp]; (wasReadOnly || b.failedOver[s.Topic]) && s.Takeover != nil {
-			b.ends[tp], forks[tp] = int64(s.Takeover.Fork), int64(s.Takeover.Fork)
+		if changed[s.Topic] && s.Takeover != nil {
+			forks[partition{Topic: s.Topic, Partition: s.Partition}] = int64(s.Takeover.Fork)
 		}
 	}
-	return b.lower(ctx, forks)
-}
-
-// Beyond lists the groups whose offset still exceeds the last known log end or fork, such as those with members.
-func (b *Baseline) Beyond() (ids []string) {
-	for _, g := range b.groups {
-		if len(g.exceeded(b.ends)) > 0 {
-			ids = append(ids, g.id)
-		}
-	}
-	return ids
-}
-
-func (g baselineGroup) exceeded(limits ops.Offsets) ops.Offsets {
-	out := ops.Offsets{}
-	for tp, c := range g.offsets {
-		if limit, known := limits[tp]; known && limit >= 0 && c.Offset > limit {
-			out[tp] = limit
-		}
-	}
-	return out
-}
-
-func (b *Baseline) lower(ctx context.Context, limits ops.Offsets) error {
 	return cmp.Or(b.forEach(len(b.groups), func(i int) error {
-		g := b.groups[i]
-		exceeded := g.exceeded(limits)
-		if len(exceeded) == 0 {
-			return nil
+		if err := ops.Retry(ctx, func() error { return b.groups[i].lower(ctx, forks) }); err != nil {
+			return fmt.Errorf("cannot lower the offsets of group %q to the fork, so it may skip new records: %w", b.groups[i].id, err)
 		}
-		var lowered ops.Commits
-		err := ops.Retry(ctx, func() (err error) {
-			lowered, err = g.lower(ctx, exceeded, func(tp partition, c ops.Commit) bool { return c == g.offsets[tp] }) // invariant 4
-			return err
-		})
-		if errors.Is(err, kerr.NonEmptyGroup) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		maps.DeleteFunc(g.offsets, func(tp partition, _ ops.Commit) bool { _, checked := exceeded[tp]; return checked })
-		maps.Copy(g.offsets, lowered) // the next leader's log may be shorter still
 		return nil
 	})...)
+}
+
+func (g baselineGroup) lower(ctx context.Context, forks ops.Offsets) error {
+	lowered := ops.Commits{}
+	for tp, c := range g.offsets {
+		if fork, ok := forks[tp]; ok && c.Offset > fork && c.Mark.Origin == mirror.Unmarked {
+			lowered[tp] = ops.Commit{Offset: fork, LeaderEpoch: -1, Metadata: c.Metadata}
+		}
+	}
+	if len(lowered) == 0 {
+		return nil
+	}
+	current, err := g.read(ctx, func(tp partition) bool { _, wanted := lowered[tp]; return wanted })
+	if err != nil {
+		return err
+	}
+	for tp := range lowered {
+		if current[tp] != g.offsets[tp] { // invariant 4
+			delete(lowered, tp)
+		}
+	}
+	return g.set(ctx, lowered)
 }

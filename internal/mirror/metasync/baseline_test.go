@@ -14,7 +14,6 @@ import (
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/mirror"
-	"tidemark/internal/model"
 	"tidemark/internal/ops"
 )
 
@@ -30,7 +29,7 @@ func (g *oneGroup) GroupListing(context.Context) ([]ops.GroupSummary, error) {
 	return []ops.GroupSummary{{ID: "app", Protocol: g.protocol}}, nil
 }
 
-func (g *oneGroup) Committed(context.Context, string, bool) (ops.Commits, error) {
+func (g *oneGroup) MarkedOffsets(context.Context, string) (ops.Commits, error) {
 	if g.protocol == "share" {
 		return ops.Commits{}, nil
 	}
@@ -53,62 +52,40 @@ func (g *oneGroup) SetShareStarts(ctx context.Context, id string, starts ops.Off
 	return g.CommitOffsets(ctx, id, ops.Commits{orders0: {Offset: starts[orders0]}})
 }
 
-// The group is at offset 8. Another partition is always caught up, which must not matter.
-func TestBaseline(t *testing.T) {
+var forkAt5 = []mirror.Status{{Topic: "orders", Takeover: &mirror.Takeover{Fork: 5}}}
+
+// The group was at offset 8 before the failover, in a coordinator that stores no marks.
+func TestUnmarkedOffsetsAreLoweredToTheFork(t *testing.T) {
 	for name, c := range map[string]struct {
-		status        mirror.Status
-		members       bool
-		progress      int64 // committed after the takeover
-		fork          model.Offset
-		before, after int64
+		writable, members bool
+		now, want         int64
 	}{
-		"source lost":         {status: mirror.Status{Reason: mirror.Unreachable, LogEnd: 5}, fork: 5, before: 5, after: 5},
-		"source truncated":    {status: mirror.Status{Reason: mirror.CaughtUp, LogEnd: 5}, fork: 5, before: 5, after: 5},
-		"next leader shorter": {status: mirror.Status{Reason: mirror.IsPaused, LogEnd: 5}, fork: 3, before: 5, after: 3},
-		"new leader":          {status: mirror.Status{Reason: mirror.IsPaused, HighWatermark: 2, LogEnd: 9}, fork: 9, before: 8, after: 8},
-		"no leader":           {status: mirror.Status{Reason: report.MirrorLeaderSilent, LogEnd: -1}, fork: 5, before: 8, after: 5},
-		"rebuild falls short": {status: mirror.Status{Reason: mirror.CatchingUp, LogEnd: 2}, fork: 5, before: 8, after: 5},
-		"rebuild passes it":   {status: mirror.Status{Reason: mirror.CatchingUp, LogEnd: 2}, fork: 9, before: 8, after: 8},
-		"progress":            {status: mirror.Status{Reason: mirror.CatchingUp, LogEnd: 2}, progress: 7, fork: 5, before: 8, after: 7},
-		"already writable":    {status: mirror.Status{State: mirror.Promoted, LogEnd: 9}, fork: 5, before: 8, after: 8},
-		"members":             {status: mirror.Status{Reason: mirror.Unreachable, LogEnd: 5}, members: true, fork: 5, before: 8, after: 8},
+		"unchanged":        {now: 8, want: 5},
+		"progress":         {now: 7, want: 7},
+		"already writable": {writable: true, now: 8, want: 8},
+		"members":          {members: true, now: 8, want: 8},
 	} {
 		for _, protocol := range []string{"consumer", "share"} {
 			g := &oneGroup{protocol: protocol, members: c.members, offsets: ops.Commits{orders0: {Offset: 8}}}
-			b, err := ReadBaseline(t.Context(), g, []string{"orders"}, ops.ForEach)
-			if err != nil {
-				t.Fatal(err)
-			}
-			c.status.Topic = "orders"
-			statuses := []mirror.Status{c.status, {Topic: "orders", Partition: 1}}
-			if err := b.LowerToLogEnds(t.Context(), statuses); err != nil || g.offsets[orders0].Offset != c.before {
-				t.Errorf("%s, %s group: %v before the failover, want %d; %v", name, protocol, g.offsets, c.before, err)
-			}
-			if statuses[0].Takeover = (&mirror.Takeover{Fork: c.fork}); c.progress > 0 {
-				g.offsets[orders0] = ops.Commit{Offset: c.progress}
-			}
-			if err := b.LowerToForks(t.Context(), statuses); err != nil || g.offsets[orders0].Offset != c.after {
-				t.Errorf("%s, %s group: %v after the failover, want %d; %v", name, protocol, g.offsets, c.after, err)
-			}
-			if slices.Contains(b.Beyond(), "app") != c.members {
-				t.Errorf("%s, %s group: %q remain beyond the fork", name, protocol, b.Beyond())
+			b, _ := ReadBaseline(t.Context(), g, []string{"orders"}, ops.ForEach)
+			g.offsets[orders0] = ops.Commit{Offset: c.now}
+			err := b.LowerToForks(t.Context(), []mirror.TopicResult{{Name: "orders", Changed: !c.writable}}, forkAt5)
+			if (err != nil) != c.members || g.offsets[orders0].Offset != c.want {
+				t.Errorf("%s, %s group: %v, want %d; %v", name, protocol, g.offsets, c.want, err)
 			}
 		}
 	}
 }
 
-// Without a description from before the failover, only its response shows that the offsets were not progress.
-func TestBaselineWithoutLogEnds(t *testing.T) {
-	for changed, want := range map[bool]int64{true: 5, false: 8} {
-		g := &oneGroup{protocol: "consumer", offsets: ops.Commits{orders0: {Offset: 8}}}
-		b, err := ReadBaseline(t.Context(), g, []string{"orders"}, ops.ForEach)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.FailedOver([]mirror.TopicResult{{Name: "orders", Changed: changed}})
-		err = b.LowerToForks(t.Context(), []mirror.Status{{Topic: "orders", Takeover: &mirror.Takeover{Fork: 5}}})
-		if got := g.offsets[orders0].Offset; err != nil || got != want {
-			t.Errorf("changed by the failover %t: offset %d, want %d; %v", changed, got, want, err)
+func TestLatestOffsetsAreChosenPerGroup(t *testing.T) {
+	for protocol, shares := range map[string][]report.MirrorOffset{"consumer": nil,
+		"share": {{Group: "app", Topic: "orders", Offset: 8}}} {
+		for chosen, want := range map[string]int64{"app": 5, "other": 2} {
+			g := &oneGroup{protocol: protocol, offsets: ops.Commits{orders0: {Offset: 2, Mark: mirror.OffsetMark{Latest: 8}}}}
+			b, _ := ReadBaseline(t.Context(), g, []string{"orders"}, ops.ForEach)
+			if err := b.UseLatest(t.Context(), []string{chosen}, forkAt5, shares); err != nil || g.offsets[orders0].Offset != want {
+				t.Errorf("%s group: %v, want %d; %v", protocol, g.offsets, want, err)
+			}
 		}
 	}
 }
@@ -126,7 +103,7 @@ func (c degradedCluster) GroupListing(ctx context.Context) ([]ops.GroupSummary, 
 	return c.groups, ctx.Err()
 }
 
-func (degradedCluster) Committed(ctx context.Context, id string, _ bool) (ops.Commits, error) {
+func (degradedCluster) MarkedOffsets(ctx context.Context, id string) (ops.Commits, error) {
 	latency := time.Millisecond
 	switch {
 	case strings.Contains(id, "loading"):
@@ -152,8 +129,8 @@ func TestBaselineReadsPastUnavailableCoordinators(t *testing.T) {
 			c.groups = append(c.groups, ops.GroupSummary{ID: fmt.Sprint("unresponsive", i)})
 		}
 		b, err := ReadBaseline(t.Context(), c, []string{"orders"}, ops.ForEach)
-		if b.ends[orders0] = 5; err == nil || !slices.Equal(b.Beyond(), []string{"a-slow", "z-healthy"}) {
-			t.Errorf("read the groups %q, with the error %v", b.Beyond(), err)
+		if err == nil || !slices.Equal(b.Choices(nil), []GroupChoice{{Group: "a-slow"}, {Group: "z-healthy"}}) {
+			t.Errorf("read the groups %v, with the error %v", b.Choices(nil), err)
 		}
 	})
 }

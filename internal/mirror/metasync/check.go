@@ -55,7 +55,7 @@ func (s *Service) Check(ctx context.Context, c ops.SourceCheck) (out report.Mirr
 	if err != nil {
 		return out, explainConnection(c.Settings, err)
 	}
-	out.SourceClusterID = catalog.ClusterID
+	out.SourceClusterID, out.Brokers = catalog.ClusterID, len(s.cfg.Image().Brokers)
 	switch version, err := source.MaxVersion(ctx, wire.KeyFetch); {
 	case err != nil:
 		return out, explainConnection(c.Settings, err)
@@ -132,7 +132,9 @@ func (s *Service) checkTopics(ctx context.Context, source *ops.Admin, c ops.Sour
 	img, skipped, noIDs := s.cfg.Image(), map[string]bool{}, false
 	out.Topics = []report.CheckedTopic{}
 	for _, t := range topics {
-		out.Topics, noIDs = append(out.Topics, report.CheckedTopic{Topic: t.Name, Partitions: len(t.Partitions)}), t.ID == [16]byte{}
+		out.Topics = append(out.Topics, report.CheckedTopic{Topic: t.Name, Partitions: len(t.Partitions),
+			ReplicationFactor: replicasOf(t)})
+		noIDs = t.ID == [16]byte{}
 		for _, err := range []error{denied[t.Name], failed[t.Name]} {
 			if err != nil {
 				out.Problems = append(out.Problems, problem("topics", t.Name, "", atSource(err)))

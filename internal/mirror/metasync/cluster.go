@@ -13,13 +13,17 @@ import (
 // Cluster has the requests that a round sends. *ops.Admin implements and documents them.
 type Cluster interface {
 	Catalog(ctx context.Context, names []string) (ops.Catalog, error)
-	LogEnds(ctx context.Context, epochs map[model.TopicPartition]int32) (map[model.TopicPartition]ops.LogEnd, error)
+	LogBounds(ctx context.Context, bound ops.Bound, epochs map[model.TopicPartition]int32) (map[model.TopicPartition]ops.LogEnd, error)
+	Mirrors(ctx context.Context) ([]report.Mirror, error)
 	Mirror(ctx context.Context, name string) (report.Mirror, error)
 	AlterMirror(ctx context.Context, r mirror.Request) ([]mirror.TopicResult, error)
 
 	GroupListing(ctx context.Context) ([]ops.GroupSummary, error)
 	Committed(ctx context.Context, group string, stable bool) (ops.Commits, error)
 	CommitOffsets(ctx context.Context, group string, commits ops.Commits) (accepted int, err error)
+	MarkedOffsets(ctx context.Context, group string) (ops.Commits, error)
+	CopyOffsets(ctx context.Context, group string, commits ops.Commits, topicID func(string) model.TopicID) error
+	CopyShareStarts(ctx context.Context, group string, starts ops.Offsets) error
 	SharePositions(ctx context.Context, group string) (ops.SharePositions, error)
 	SetShareStarts(ctx context.Context, group string, starts ops.Offsets) (accepted int, err error)
 

@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,6 +35,7 @@ type fakeCluster struct {
 
 	mu      sync.Mutex
 	ends    map[string][]int64 // by topic; -1 fails ListOffsets
+	start   int64              // of every log
 	configs map[string]string  // of every topic
 	offsets map[partition]int64
 	acls    []acl.ACL
@@ -175,6 +178,8 @@ func (c *fakeCluster) listOffsets(req *kmsg.ListOffsetsRequest, resp *kmsg.ListO
 			result := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: c.ends[t.Topic][p.Partition]}
 			if result.Offset < 0 {
 				result.ErrorCode = kerr.UnknownServerError.Code
+			} else if p.Timestamp == -2 {
+				result.Offset = c.start
 			}
 			out.Partitions = append(out.Partitions, result)
 		}
@@ -251,11 +256,13 @@ func (s *story) restart() {
 	s.worker = newWorker(Config{Self: 1, Image: func() *metadata.Image { return s.img }, Log: slog.New(slog.DiscardHandler),
 		Local: s.local.connect, Source: func(string, mirror.Settings) (*ops.Admin, error) { return s.source.connect() }},
 		s.mirror, func() {})
+	s.worker.sleep = func(context.Context, time.Duration) {}
 }
 
 // topic adds a topic to both clusters, with these high watermarks, and returns its configs in this one.
 func (s *story) topic(name string, state mirror.State, ends ...int64) map[string]string {
-	configs := map[string]string{mirror.TopicConfig: mirror.Encode(mirror.Topic{Mirror: "dr", State: state, PromotionEpoch: 9})}
+	configs := map[string]string{mirror.TopicConfig: mirror.Encode(mirror.Topic{Mirror: "dr", State: state, PromotionEpoch: 9,
+		CreatedMs: 1})}
 	t, described := &metadata.Topic{Name: name}, report.MirrorTopic{Topic: name}
 	for i, end := range ends {
 		t.Partitions = append(t.Partitions, &metadata.Partition{Leader: 1})

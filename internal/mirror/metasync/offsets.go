@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,11 +13,9 @@ import (
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/mirror"
+	"tidemark/internal/model"
 	"tidemark/internal/ops"
 )
-
-// refreshAfter is the age at which an unchanged offset is committed again, so that it does not expire.
-const refreshAfter = 10 * time.Minute
 
 // coordinatorPatience is how long a round retries in this cluster, whose first group creates the coordinators.
 const coordinatorPatience = 5 * time.Second
@@ -24,57 +23,17 @@ const coordinatorPatience = 5 * time.Second
 // controllerPatience is how long a round waits for the controller to confirm that topics follow the source.
 const controllerPatience = 2 * time.Second
 
-var errOffsetUnchecked = errors.New("an offset is beyond the end of the mirror, and cannot be compared with the source yet")
-
-// copiedOffset is what this worker last committed for a group in a partition.
-type copiedOffset struct {
-	offset int64
-	tried  int64 // by the last commit, which may have failed
-	at     time.Time
-}
-
-// matches reports whether an offset can be the one that this worker committed.
-func (c copiedOffset) matches(offset int64) bool { return c.offset == offset || c.tried == offset }
-
-// groupState is one group in both clusters.
-type groupState struct {
-	source, local ops.Commits
-	copied        map[partition]copiedOffset
-	// sourceEnds are the source's high watermarks where local may be beyond them. They were read after local.
-	sourceEnds map[partition]ops.LogEnd
-}
-
-// plan returns the offsets to commit. ends are the mirror's high watermarks; a partition without one is left alone.
-// ahead means that the group has consumed further in this cluster.
-func (g groupState) plan(ends map[partition]ops.LogEnd, now time.Time) (commits ops.Commits, ahead bool) {
-	commits = ops.Commits{}
-	for tp, c := range g.source {
-		end, ok := ends[tp]
-		if !ok {
-			continue
-		}
-		// A consumer whose epoch is above the partition's waits for that epoch forever.
-		c.Offset, c.LeaderEpoch = min(c.Offset, end.Offset), min(c.LeaderEpoch, end.LeaderEpoch) // invariant 3
-		local, exists := g.local[tp]
-		last, known := g.copied[tp]
-		// Consumers that use assign() commit without joining, so an unknown offset may be progress in this cluster.
-		// Only a truncation leaves one beyond the source's end.
-		sourceEnd, read := g.sourceEnds[tp]
-		ours := known && last.matches(local.Offset) || read && local.Offset > sourceEnd.Offset
-		switch {
-		case exists && local.Offset > c.Offset && !ours: // invariant 4
-			ahead = true
-		case !exists || local != c || !known || now.Sub(last.at) >= refreshAfter:
-			commits[tp] = c
-		}
-	}
-	return commits, ahead
-}
+var (
+	errNoLeader        = errors.New("a partition has no leader in this cluster")
+	errNotFinal        = errors.New("the promotion waits until the copy is confirmed to end where the source does")
+	errOffsetUnchecked = errors.New("an offset is beyond the end of the mirror, and cannot be compared with the source yet")
+)
 
 // syncOffsets copies the committed offsets, and returns the selected groups of the source.
 func (r *round) syncOffsets(ctx context.Context) (selected []string) {
 	if len(r.mirror.Groups) == 0 {
 		r.offsetsCurrent = true
+		r.copyOffsets(ctx, &cut{at: r.began, complete: r.coversTopics(), settled: r.settled}, nil, nil)
 		return nil
 	}
 	before := len(r.status.Problems)
@@ -104,11 +63,81 @@ func (r *round) syncOffsets(ctx context.Context) (selected []string) {
 			return !listed
 		})
 	}
-	if offsets := r.readSource(ctx, groups); len(offsets) > 0 {
-		r.commitAll(ctx, offsets)
+	offsets, queues := r.readSource(ctx, groups), r.readQueues(ctx, shareGroups)
+	next := &cut{at: r.began, offsets: maps.Clone(offsets), complete: len(r.status.Problems) == before && r.coversTopics(),
+		settled: r.settled}
+	for id, q := range queues {
+		next.offsets[id] = q.starts
 	}
-	r.syncShareGroups(ctx, shareGroups)
+	r.copyOffsets(ctx, next, offsets, queues)
+	if err == nil && len(r.drained) == 0 && r.began.Sub(r.releasedAt) >= refreshAfter {
+		r.releasedAt = r.began
+		r.releaseDeleted(ctx, selected)
+	}
 	return selected
+}
+
+// coversTopics is false in the round that creates the first topics, which has read none of their offsets.
+func (r *round) coversTopics() bool {
+	before, _ := r.published()
+	return !r.unvalidated && (before.OffsetsCopied || !r.grew)
+}
+
+// copyOffsets completes the next cut, and commits the newest one that the copy has reached.
+func (r *round) copyOffsets(ctx context.Context, next *cut, offsets map[string]ops.Commits, queues map[string]sourceQueue) {
+	r.status.Groups = len(next.offsets)
+	if len(next.offsets) == 0 {
+		if next.complete {
+			r.applied, r.pending, r.heldBy, r.behindCut, r.latestStarts = next, nil, nil, nil, nil
+		}
+		return
+	}
+	var err error
+	next.ends, err = r.readEnds(ctx)
+	if err != nil {
+		r.fail("offsets", "", "", atSource(err))
+		return
+	}
+	r.advanceCut(ctx, next)
+	listed, err := r.local.GroupListing(ctx)
+	if err != nil {
+		r.fail("offsets", "", "", err)
+		return
+	}
+	active := map[string]bool{}
+	for _, g := range listed {
+		active[g.ID] = g.HasMembers()
+	}
+	for id := range next.offsets {
+		if r.copied[id] == nil {
+			r.copied[id] = map[partition]copiedOffset{}
+		}
+	}
+	logs := r.localLogs(ctx, next)
+	r.commitAll(ctx, offsets, active, logs)
+	r.syncShareGroups(ctx, queues, active, logs)
+}
+
+// noteResult reports the outcome of copying one group's offsets.
+func (r *round) noteResult(group string, ahead bool, err error) {
+	switch {
+	case errors.Is(err, kerr.NonEmptyGroup):
+		r.note(group, report.GroupActiveHere)
+	case err != nil:
+		r.fail("offsets", "", group, fmt.Errorf("in this cluster: %w", err))
+	case ahead:
+		r.note(group, report.GroupAhead)
+	}
+}
+
+// usesDrained reports whether a group has an offset in a topic that this round may promote.
+func (r *round) usesDrained(commits ops.Commits) bool {
+	for tp := range commits {
+		if _, found := slices.BinarySearch(r.drained, tp.Topic); found {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *round) note(group string, n report.GroupNote) {
@@ -116,11 +145,16 @@ func (r *round) note(group string, n report.GroupNote) {
 }
 
 // readSource returns the groups' offsets in the followed topics. A pending transactional commit hides nothing from a regular
-// round, which the next one corrects. The round before a promotion has to wait for it.
+// round, which the next one corrects. The round before a promotion has to wait for it, if the group uses its topics.
 func (r *round) readSource(ctx context.Context, groups []ops.GroupSummary) map[string]ops.Commits {
 	all, out := make([]ops.Commits, len(groups)), map[string]ops.Commits{}
 	for i, err := range r.forEach(len(groups), func(i int) (err error) {
 		all[i], err = r.source.Committed(ctx, groups[i].ID, len(r.drained) > 0)
+		if errors.Is(err, kerr.UnstableOffsetCommit) {
+			if commits, failed := r.source.Committed(ctx, groups[i].ID, false); failed == nil && !r.usesDrained(commits) {
+				all[i], err = commits, nil
+			}
+		}
 		maps.DeleteFunc(all[i], func(tp partition, _ ops.Commit) bool {
 			return !r.followed[tp.Topic] || tp.Partition < 0 || int(tp.Partition) >= len(r.img.Topics.ByName[tp.Topic].Partitions)
 		})
@@ -129,29 +163,47 @@ func (r *round) readSource(ctx context.Context, groups []ops.GroupSummary) map[s
 		if id := groups[i].ID; err != nil {
 			r.fail("offsets", "", id, atSource(err))
 		} else if len(all[i]) > 0 {
+			r.unrelated[id] = !r.usesDrained(all[i])
 			if out[id] = all[i]; groups[i].HasMembers() {
 				r.note(id, report.GroupActiveAtSource)
 			}
 		}
 	}
-	r.status.Groups = len(out)
 	return out
 }
 
-// highWatermarks asks each leader in the epoch of an image in which it follows the source. A promotion begins a new epoch,
-// so even a broker with outdated metadata never sees an offset beyond the fork. // invariant 3
-func (r *round) highWatermarks(ctx context.Context, offsets map[string]ops.Commits) map[partition]ops.LogEnd {
-	epochs := map[partition]int32{}
-	for _, commits := range offsets {
-		for tp := range commits {
-			epochs[tp] = r.leaderEpoch(tp)
+// localLogs reads the partitions of the followed topics. The drained ones need no cut if they have all that the source had
+// after next's offsets were read. // invariant 6
+func (r *round) localLogs(ctx context.Context, next *cut) map[partition]localLog {
+	var tps []partition
+	for name := range r.followed {
+		tps = append(tps, r.partitions(name)...)
+	}
+	starts, startErr := r.localBounds(ctx, ops.LogStart, tps)
+	ends, err := r.localBounds(ctx, ops.HighWatermark, tps)
+	logs, failed, final := map[partition]localLog{}, map[string]error{}, true
+	for tp, end := range next.ends {
+		if _, drained := slices.BinarySearch(r.drained, tp.Topic); drained && !r.hasReached(tp, end, ends) {
+			failed[tp.Topic], final = errNotFinal, false
 		}
 	}
-	ends, err := r.local.LogEnds(ctx, epochs)
-	if err != nil {
-		r.fail("offsets", "", "", err)
+	for tp, end := range ends {
+		_, drained := slices.BinarySearch(r.drained, tp.Topic)
+		if start, ok := starts[tp]; ok {
+			logs[tp] = localLog{start: start.Offset, end: end, final: drained && final, rejoined: r.topics[tp.Topic].CreatedMs == 0}
+		}
 	}
-	return ends
+	for _, commits := range next.offsets {
+		for tp := range commits {
+			if _, ok := logs[tp]; !ok {
+				failed[tp.Topic] = cmp.Or(err, startErr, errNoLeader)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(failed)) {
+		r.fail("offsets", name, "", failed[name])
+	}
+	return logs
 }
 
 func (r *round) leaderEpoch(tp partition) int32 {
@@ -159,56 +211,35 @@ func (r *round) leaderEpoch(tp partition) int32 {
 	return int32(p.LeaderEpoch)
 }
 
-func (r *round) commitAll(ctx context.Context, offsets map[string]ops.Commits) {
-	listed, err := r.local.GroupListing(ctx)
-	if err != nil {
-		r.fail("offsets", "", "", err)
-		return
-	}
-	local := map[string]ops.GroupSummary{}
-	for _, g := range listed {
-		local[g.ID] = g
-	}
-	ends, ids := r.highWatermarks(ctx, offsets), slices.Sorted(maps.Keys(offsets))
+func (r *round) commitAll(ctx context.Context, offsets map[string]ops.Commits, active map[string]bool, logs map[partition]localLog) {
+	ids := slices.Sorted(maps.Keys(offsets))
 	ahead := make([]bool, len(ids))
-	for _, id := range ids {
-		if r.copied[id] == nil {
-			r.copied[id] = map[partition]copiedOffset{}
-		}
-	}
 	patience, cancel := context.WithTimeout(ctx, coordinatorPatience)
 	defer cancel()
 	for i, err := range r.forEach(len(ids), func(i int) (err error) {
 		id := ids[i]
-		if local[id].HasMembers() {
+		if active[id] {
 			return kerr.NonEmptyGroup
 		}
-		g := groupState{source: offsets[id], copied: r.copied[id]}
-		return ops.Retry(patience, func() (err error) { ahead[i], err = r.commit(ctx, id, g, ends); return err })
+		g := groupState{source: offsets[id], cut: r.applied.offsets[id], copied: r.copied[id]}
+		return ops.Retry(patience, func() (err error) { ahead[i], err = r.commit(ctx, id, g, logs); return err })
 	}) {
-		switch {
-		case errors.Is(err, kerr.NonEmptyGroup):
-			r.note(ids[i], report.GroupActiveHere)
-		case err != nil:
-			r.fail("offsets", "", ids[i], fmt.Errorf("in this cluster: %w", err))
-		case ahead[i]:
-			r.note(ids[i], report.GroupAhead)
-		}
+		r.noteResult(ids[i], ahead[i], err)
 	}
 }
 
-func (r *round) commit(ctx context.Context, id string, g groupState, ends map[partition]ops.LogEnd) (ahead bool, err error) {
-	if g.local, err = r.local.Committed(ctx, id, false); err != nil {
+func (r *round) commit(ctx context.Context, id string, g groupState, logs map[partition]localLog) (ahead bool, err error) {
+	if g.local, err = r.local.MarkedOffsets(ctx, id); err != nil {
 		return false, err
 	}
-	if g.sourceEnds, err = r.sourceEndsBeyond(ctx, g.local, ends); err != nil {
+	if g.sourceEnds, err = r.sourceEndsBeyond(ctx, g.local, logs); err != nil {
 		return false, err
 	}
-	commits, ahead := g.plan(ends, r.began)
+	commits, ahead := g.plan(logs, r.began)
 	if len(commits) == 0 {
 		return ahead, nil
 	}
-	_, err = r.local.CommitOffsets(ctx, id, commits)
+	err = r.local.CopyOffsets(ctx, id, commits, r.topicID)
 	g.record(commits, r.began, err)
 	return ahead, err
 }
@@ -216,21 +247,21 @@ func (r *round) commit(ctx context.Context, id string, g groupState, ends map[pa
 // sourceEndsBeyond reads the source's high watermarks where a local offset is beyond the mirror's. Without a result, the
 // offset stays until the next round. A drained topic has no next round, so its promotion has to wait. // invariant 6
 func (r *round) sourceEndsBeyond(
-	ctx context.Context, local ops.Commits, ends map[partition]ops.LogEnd,
+	ctx context.Context, local ops.Commits, logs map[partition]localLog,
 ) (map[partition]ops.LogEnd, error) {
 	epochs, beyond := map[partition]int32{}, map[partition]int32{}
 	for tp, c := range local {
-		if end, ok := ends[tp]; ok && c.Offset > end.Offset {
+		if log, ok := logs[tp]; ok && c.Offset > log.end.Offset {
 			epochs[tp] = r.leaderEpoch(tp)
 		}
 	}
 	// After a promotion during this round, an offset beyond the source's end is progress. A response in the same leader epoch
 	// shows that local was read before that.
-	unpromoted, _ := r.local.LogEnds(ctx, epochs)
+	unpromoted, _ := r.local.LogBounds(ctx, ops.HighWatermark, epochs)
 	for tp := range unpromoted {
 		beyond[tp] = -1
 	}
-	sourceEnds, _ := r.source.LogEnds(ctx, beyond)
+	sourceEnds, _ := r.source.LogBounds(ctx, ops.HighWatermark, beyond)
 	exceeded := map[string]bool{}
 	for tp, end := range sourceEnds {
 		if local[tp].Offset > end.Offset {
@@ -262,13 +293,27 @@ func (r *round) confirmFollowing(ctx context.Context, topics []string) bool {
 	return err == nil
 }
 
-// record notes the offsets that the sync has tried to set.
-func (g groupState) record(commits ops.Commits, now time.Time, err error) {
-	for tp, c := range commits {
-		copied := copiedOffset{c.Offset, c.Offset, now}
-		if local, exists := g.local[tp]; err != nil && exists { // either offset may be the committed one
-			copied.offset, copied.at = local.Offset, time.Time{}
+// releaseDeleted lets the offsets of groups expire that the source no longer has. selected is complete and sorted.
+func (r *round) releaseDeleted(ctx context.Context, selected []string) {
+	listed, _ := r.local.GroupListing(ctx) // after a failure, the next pass finds the group again
+	r.forEach(len(listed), func(i int) error {
+		g := listed[i]
+		if _, exists := slices.BinarySearch(selected, g.ID); exists || g.HasMembers() || g.Protocol == "share" {
+			return nil
 		}
-		g.copied[tp] = copied
-	}
+		local, err := r.local.MarkedOffsets(ctx, g.ID)
+		released := ops.Commits{}
+		for tp, c := range local {
+			if r.followed[tp.Topic] && c.Mark.Origin == mirror.Copied {
+				c.Mark = mirror.OffsetMark{Origin: mirror.Inherited}
+				released[tp] = c
+			}
+		}
+		if len(released) == 0 {
+			return err
+		}
+		return r.local.CopyOffsets(ctx, g.ID, released, r.topicID)
+	})
 }
+
+func (r *round) topicID(name string) model.TopicID { return r.img.Topics.ByName[name].ID }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -25,14 +26,18 @@ type round struct {
 	img    *metadata.Image
 	mirror mirror.Mirror
 	topics map[string]mirror.Topic // of the mirror
-	// drained are the topics to promote; nil until every partition of every draining topic is drained.
+	// drained are the topics that this round promotes, sorted.
 	drained []string
+	// unrelated are the groups that are known to have no offset in them.
+	unrelated map[string]bool
 
 	selection selection
 	catalog   ops.Catalog // of the source
+	described report.Mirror
+	statuses  map[partition]mirror.Status
 	// followed are the topics whose metadata is copied. // invariant 2
 	followed map[string]bool
-	settled  []string // the topics that have caught up, so that this round copies their offsets uncapped
+	settled  []string // the topics that have caught up
 	stopped  []string // the topics whose offsets this round does not copy
 
 	status         report.MirrorSync
@@ -44,23 +49,38 @@ type round struct {
 func (w *worker) newRound() (r *round, exists bool) {
 	r = &round{worker: w, began: w.now(), img: w.cfg.Image(), topics: map[string]mirror.Topic{}, followed: map[string]bool{}}
 	r.mirror, exists = mirror.Lookup(r.img, w.name)
-	ready := true
+	r.statuses, r.unrelated = map[partition]mirror.Status{}, map[string]bool{}
 	for _, name := range mirror.Topics(r.img, w.name) {
 		r.topics[name], _ = mirror.TopicOf(r.img, name)
-		if r.topics[name].State != mirror.Draining {
+	}
+	return r, exists && r.mirror.SourceClusterID == w.sourceID
+}
+
+// readyPromotions returns the sorted topics of each promotion whose partitions are all drained.
+func (r *round) readyPromotions() (ready [][]string) {
+	topics, waits := map[uint32][]string{}, map[uint32]bool{}
+	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
+		t := r.topics[name]
+		if t.State != mirror.Draining {
 			continue
 		}
-		r.drained = append(r.drained, name)
+		if r.mirror.Draining {
+			t.Promotion = 0
+		}
+		topics[t.Promotion] = append(topics[t.Promotion], name)
 		for _, tp := range r.partitions(name) {
 			_, p, _ := r.img.Partition(tp)
 			state := mirror.PartitionOf(r.img, tp)
-			ready = ready && state.Drained && state.DrainedEpoch == p.LeaderEpoch
+			drained := state.Drained && state.DrainedEpoch == p.LeaderEpoch
+			waits[t.Promotion] = waits[t.Promotion] || !drained
 		}
 	}
-	if !ready {
-		r.drained = nil
+	for _, id := range slices.Sorted(maps.Keys(topics)) {
+		if !waits[id] {
+			ready = append(ready, topics[id])
+		}
 	}
-	return r, exists && r.mirror.SourceClusterID == w.sourceID
+	return ready
 }
 
 // copying returns the topics that copy from the source.
@@ -88,12 +108,18 @@ func (r *round) fail(step, topic, group string, err error) {
 }
 
 func (r *round) run(ctx context.Context) {
+	if ready := r.readyPromotions(); len(ready) > 0 { // they take turns, so that a problem of one delays no other
+		r.drained = ready[r.rounds%int64(len(ready))]
+	}
 	slow := r.rounds%slowEvery == 0 || len(r.drained) > 0 || len(r.slow.problems) > 0
 	if encoded := mirror.Encode(r.mirror); encoded != r.settings {
-		r.disconnect()
 		r.settings, slow = encoded, true
 	}
-	r.capAtForks(ctx)
+	if access := mirror.Encode(mirror.Mirror{Settings: r.mirror.Settings}); access != r.access {
+		r.disconnect()
+		r.access = access
+	}
+	r.forgetPromoted()
 	follows := !r.mirror.Ended
 	for _, t := range r.topics {
 		follows = follows || t.Follows()
@@ -105,6 +131,7 @@ func (r *round) run(ctx context.Context) {
 	}
 	if !follows {
 		r.offsetsCurrent, r.slow.problems, r.slow.withheldACLs = true, nil, 0
+		r.applied, r.pending, r.heldBy, r.behindCut = &cut{at: r.began, complete: true}, nil, nil, nil
 	}
 	if err := r.survey(ctx); err != nil {
 		r.disconnect() // the credentials may have been replaced
@@ -120,6 +147,7 @@ func (r *round) run(ctx context.Context) {
 		r.fail("topics", "", "", err)
 		return
 	}
+	r.compareTopics()
 	r.addTopics(ctx)
 	groups := r.syncOffsets(ctx)
 	if slow {
@@ -129,6 +157,7 @@ func (r *round) run(ctx context.Context) {
 		r.slow.problems, r.status.Problems = slices.Clone(r.status.Problems[before:]), r.status.Problems[:before]
 	}
 	r.maybePromote(ctx)
+	r.traceOrigin(ctx)
 }
 
 // survey reads the source's topics.
@@ -165,10 +194,14 @@ func (r *round) chooseFollowed(ctx context.Context) error {
 	if err != nil && !errors.Is(err, kerr.ResourceNotFound) { // the responding broker may not know a new mirror yet
 		return err
 	}
+	r.described = described
 	unreported := r.copying()
 	for _, d := range described.Topics {
 		t := r.topics[d.Topic]
 		delete(unreported, d.Topic)
+		for _, s := range d.Statuses {
+			r.statuses[partition{Topic: s.Topic, Partition: s.Partition}] = s
+		}
 		switch {
 		case !t.Follows() || t.State == mirror.Paused:
 		case d.Stopped > 0 || !sameTopic(t, r.catalog, d.Topic):
@@ -199,18 +232,19 @@ func (r *round) isValidated(t report.MirrorTopic) (validated bool) {
 
 // maybePromote finishes a planned promotion. // invariant 6
 func (r *round) maybePromote(ctx context.Context) {
-	if r.drainNewTopics(ctx) || len(r.drained) == 0 || r.grew || !r.offsetsCurrent {
+	if r.drainNewTopics(ctx) || len(r.drained) == 0 || (r.grew && r.mirror.Draining) {
 		return
 	}
-	// A problem with a topic that is not being promoted does not matter, unless the whole mirror is meant.
+	// A problem with another topic or its groups does not matter, unless the whole mirror is meant.
 	for _, p := range slices.Concat(r.status.Problems, r.slow.problems) {
-		if p.Topic == "" || r.mirror.Draining || slices.Contains(r.drained, p.Topic) {
+		general := p.Topic == "" && (p.Group == "" || !r.unrelated[p.Group])
+		if general || r.mirror.Draining || slices.Contains(r.drained, p.Topic) {
 			return
 		}
 	}
 	request := mirror.Request{Action: mirror.Promote, Mirror: r.name}
 	for _, name := range r.drained {
-		if !r.followed[name] {
+		if !r.followed[name] || len(r.catalog.Topics[name].Partitions) > len(r.partitions(name)) {
 			return
 		}
 		if !r.mirror.Draining {
@@ -267,7 +301,7 @@ func (r *round) watchPromoted(ctx context.Context) {
 			}
 		}
 	}
-	ends, err := r.source.LogEnds(ctx, epochs)
+	ends, err := r.source.LogBounds(ctx, ops.HighWatermark, epochs)
 	for tp, end := range ends { // a partition without a result keeps its range
 		// After a failback, the source has this cluster's records there.
 		if delete(r.late, tp); model.Offset(end.Offset) > forks[tp] &&

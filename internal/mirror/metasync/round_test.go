@@ -155,28 +155,6 @@ func TestResetIsFollowedAfterAFailedRound(t *testing.T) {
 	s.wantOffset(2)
 }
 
-// The mirror is rebuilt after the copy, and fails over before the next round.
-func TestOffsetsAreLoweredToTheFork(t *testing.T) {
-	for _, c := range []struct{ committed, want int64 }{{8, 5}, {9, 9}, {2, 2}} {
-		s := newStory(t)
-		s.topic("orders", mirror.Mirroring, 10)
-		s.source.offsets[orders0] = 8
-		s.round()
-		s.topic("orders", mirror.Promoted, 5)
-		s.mirror.Ended, s.source.id = true, "gone"
-		s.local.offsets[orders0], s.local.denied[kmsg.OffsetFetch] = c.committed, true
-		if problems := s.round().Problems; len(problems) != 1 {
-			t.Errorf("the problems are %v", problems)
-		}
-		clear(s.local.denied)
-		s.round()
-		s.wantOffset(c.want)
-		s.local.offsets[orders0] = 8 // a consumer has read this cluster's records
-		s.round()
-		s.wantOffset(8)
-	}
-}
-
 func TestProgressAfterAPromotionDuringTheRound(t *testing.T) {
 	s := newStory(t)
 	s.topic("orders", mirror.Mirroring, 10)
@@ -205,7 +183,7 @@ func TestPromotionWaitsForTheOffsets(t *testing.T) {
 	s.source.offsets[orders0], s.source.denied[kmsg.OffsetFetch] = 10, true
 	s.round()
 	clear(s.source.denied)
-	s.source.ends["orders"] = []int64{10, 1}
+	s.source.ends["orders"] = []int64{10, 0}
 	s.round("add-topics orders")
 	s.source.ends["orders"] = []int64{10}
 	s.round("promote orders")
@@ -264,7 +242,7 @@ func TestFaultySourceIsBounded(t *testing.T) {
 	}
 }
 
-// Offsets are capped at the high watermark, so a copy during the first fetches is not the one to wait for.
+// During the first copy, a group starts at the log start.
 func TestOffsetsArePendingUntilTheTopicHasCaughtUp(t *testing.T) {
 	s := newStory(t)
 	s.topic("orders", mirror.Mirroring, 10)
@@ -277,7 +255,7 @@ func TestOffsetsArePendingUntilTheTopicHasCaughtUp(t *testing.T) {
 	if status := s.round(); status.PendingTopics != 1 {
 		t.Errorf("while the topic catches up: %+v", status)
 	}
-	s.wantOffset(2)
+	s.wantOffset(0)
 	s.local.ends["orders"][0], described[0].Statuses[0].Reason = 10, mirror.CaughtUp
 	s.round()
 	s.wantOffset(8)

@@ -48,7 +48,10 @@ func TestOffsetPlan(t *testing.T) {
 		"progress here before a restart":  {g: groupState{source: at(50, 3), local: at(70, 3)}, ahead: true},
 		"the source overtakes this group": {g: groupState{source: at(80, 3), local: at(70, 3)}, want: at(80, 3)},
 	} {
-		if got, ahead := c.g.plan(ends, now); !maps.Equal(got, c.want) || ahead != c.ahead {
+		c.g.cut = c.g.source
+		same := func(a, b ops.Commit) bool { return a.Offset == b.Offset && a.LeaderEpoch == b.LeaderEpoch }
+		got, ahead := c.g.plan(map[partition]localLog{tp: {end: ends[tp]}}, now)
+		if !maps.EqualFunc(got, c.want, same) || ahead != c.ahead {
 			t.Errorf("%s: commits %v and ahead=%v, want %v and %v", name, got, ahead, c.want, c.ahead)
 		}
 	}

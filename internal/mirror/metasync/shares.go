@@ -3,7 +3,6 @@ package metasync
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,38 +17,23 @@ import (
 
 // sourceQueue is a share group of the source.
 type sourceQueue struct {
-	starts  ops.Commits // in the followed topics
-	configs map[string]ops.Config
+	starts    ops.Commits // in the followed topics
+	configs   map[string]ops.Config
+	unrelated bool // see round
 }
 
 // syncShareGroups copies the configs and start offsets of share groups. Which records above a start offset are
 // finished cannot be read, so those are delivered again after a promotion.
-func (r *round) syncShareGroups(ctx context.Context, groups []ops.GroupSummary) {
-	queues, starts := r.readQueues(ctx, groups), map[string]ops.Commits{}
-	if len(queues) == 0 {
-		return
-	}
-	r.status.Groups += len(queues)
-	ids, copied := slices.Sorted(maps.Keys(queues)), r.copied
-	for _, id := range ids {
-		if starts[id] = queues[id].starts; copied[id] == nil {
-			copied[id] = map[partition]copiedOffset{}
-		}
-	}
+func (r *round) syncShareGroups(ctx context.Context, queues map[string]sourceQueue, active map[string]bool, logs map[partition]localLog) {
+	ids := slices.Sorted(maps.Keys(queues))
 	if err := r.img.ShareGroupsEnabled(); err != nil {
-		r.fail("offsets", "", ids[0], fmt.Errorf("%w, or exclude the share groups from the mirror", err))
+		for _, id := range ids {
+			r.fail("offsets", "", id, fmt.Errorf("%w, or exclude the share groups from the mirror", err))
+		}
 		return
 	}
-	listed, err := r.local.GroupListing(ctx)
-	if err != nil {
-		r.fail("offsets", "", "", err)
-		return
-	}
-	active := map[string]bool{}
-	for _, g := range listed {
-		active[g.ID] = g.HasMembers()
-	}
-	ends, ahead := r.highWatermarks(ctx, starts), make([]bool, len(ids))
+	r.noteLatestStarts(queues, logs)
+	ahead := make([]bool, len(ids))
 	rejected := make([]error, len(ids))
 	for i, err := range r.forEach(len(ids), func(i int) (err error) {
 		id := ids[i]
@@ -59,20 +43,30 @@ func (r *round) syncShareGroups(ctx context.Context, groups []ops.GroupSummary) 
 		isolated, err := r.setShareConfigs(ctx, id, queues[id].configs)
 		if isolated { // otherwise the group could receive aborted records
 			rejected[i] = err
-			ahead[i], err = r.setStarts(ctx, id, groupState{source: starts[id], copied: copied[id]}, ends)
+			g := groupState{source: queues[id].starts, cut: r.applied.offsets[id], copied: r.copied[id]}
+			ahead[i], err = r.setStarts(ctx, id, g, logs)
 		}
 		return err
 	}) {
 		if rejected[i] != nil {
 			r.fail("configs", "", ids[i], fmt.Errorf("in this cluster: %w", rejected[i]))
 		}
-		switch {
-		case errors.Is(err, kerr.NonEmptyGroup):
-			r.note(ids[i], report.GroupActiveHere)
-		case err != nil:
-			r.fail("offsets", "", ids[i], fmt.Errorf("in this cluster: %w", err))
-		case ahead[i]:
-			r.note(ids[i], report.GroupAhead)
+		r.noteResult(ids[i], ahead[i], err)
+	}
+}
+
+// maxLatestStarts bounds report.MirrorSync.LatestShareStarts. The other share partitions continue at the cut.
+const maxLatestStarts = 2000
+
+func (r *round) noteLatestStarts(queues map[string]sourceQueue, logs map[partition]localLog) {
+	r.latestStarts = nil
+	for _, id := range slices.Sorted(maps.Keys(queues)) {
+		for _, tp := range slices.SortedFunc(maps.Keys(queues[id].starts), partition.Compare) {
+			latest := logs[tp].limit(queues[id].starts[tp]).Offset
+			if latest > r.applied.offsets[id][tp].Offset && len(r.latestStarts) < maxLatestStarts {
+				start := report.MirrorOffset{Group: clip(id), Topic: tp.Topic, Partition: tp.Partition, Offset: latest}
+				r.latestStarts = append(r.latestStarts, start)
+			}
 		}
 	}
 }
@@ -90,6 +84,7 @@ func (r *round) readQueues(ctx context.Context, groups []ops.GroupSummary) map[s
 		return err
 	}) {
 		id := groups[i].ID
+		r.unrelated[id] = all[i].unrelated
 		if err != nil {
 			r.fail("offsets", "", id, atSource(err))
 		}
@@ -115,8 +110,9 @@ func (r *round) readQueue(ctx context.Context, id string) (q sourceQueue, err er
 		return q, err
 	}
 	q.starts = asCommits(positions)
+	q.unrelated = positions.Err() == nil && !r.usesDrained(q.starts)
 	if q.configs, err = r.source.Configs(ctx, ops.GroupConfigs(id)); err != nil {
-		return sourceQueue{}, err
+		return sourceQueue{unrelated: q.unrelated}, err
 	}
 	return q, positions.Err()
 }
@@ -163,15 +159,15 @@ func (r *round) setShareConfigs(ctx context.Context, id string, source map[strin
 
 // setStarts applies the rules of committed offsets. Start offsets do not expire, and setting one discards
 // the partition's acknowledgements, so an unchanged one is not set again.
-func (r *round) setStarts(ctx context.Context, id string, g groupState, ends map[partition]ops.LogEnd) (ahead bool, err error) {
+func (r *round) setStarts(ctx context.Context, id string, g groupState, logs map[partition]localLog) (ahead bool, err error) {
 	g.local, err = localGroup{r.local, id, true}.read(ctx, func(tp partition) bool { _, wanted := g.source[tp]; return wanted })
 	if err != nil {
 		return false, err
 	}
-	if g.sourceEnds, err = r.sourceEndsBeyond(ctx, g.local, ends); err != nil {
+	if g.sourceEnds, err = r.sourceEndsBeyond(ctx, g.local, logs); err != nil {
 		return false, err
 	}
-	commits, ahead := g.plan(ends, r.began)
+	commits, ahead := g.plan(logs, r.began)
 	changed := ops.Offsets{}
 	for tp, c := range commits {
 		if local, exists := g.local[tp]; !exists || local.Offset != c.Offset {
@@ -179,7 +175,7 @@ func (r *round) setStarts(ctx context.Context, id string, g groupState, ends map
 		}
 	}
 	if len(changed) > 0 {
-		_, err = r.local.SetShareStarts(ctx, id, changed)
+		err = r.local.CopyShareStarts(ctx, id, changed)
 	}
 	g.record(commits, r.began, err)
 	return ahead, err

@@ -91,22 +91,14 @@ func TestShareStartOffsets(t *testing.T) {
 		{"a reset in the source", func() { source.start, source.lag = 2, 8 }, 2, 3},
 		{"members here", func() { source.start, local.state = 5, "Stable" }, 2, 3},
 		{"progress here", func() { local.start, local.state = 7, "Empty" }, 7, 3},
-		{"the source is ahead of the mirror", func() { s.source.ends["orders"][0], source.start = 30, 20 }, 10, 4},
+		{"the source is ahead of the mirror", func() { s.source.ends["orders"][0], source.start = 30, 20 }, 7, 3},
+		{"the mirror reaches the cut", func() { s.local.ends["orders"][0] = 30 }, 20, 4},
 	} {
 		step.change()
 		if status := s.round(); local.start != step.start || local.resets != step.resets || len(status.Problems) > 0 {
 			t.Fatalf("%s: %+v, want start offset %d after %d resets; problems: %v", step.name, local, step.start, step.resets,
 				status.Problems)
 		}
-	}
-}
-
-func TestShareStartOffsetIsLoweredToTheFork(t *testing.T) {
-	s, _, local := newQueueStory(t)
-	s.round()
-	s.topic("orders", mirror.Promoted, 2)
-	if status := s.round(); local.start != 2 || len(status.Problems) > 0 {
-		t.Errorf("%+v, want start offset 2; problems: %v", local, status.Problems)
 	}
 }
 

@@ -20,7 +20,7 @@ func NewStepper(m mirror.Mirror, image func() *metadata.Image, now func() time.T
 	w.now = now
 	w.openLocal = func() (Cluster, error) { return local, nil }
 	w.openSource = func(mirror.Settings) (Cluster, error) { return source, nil }
-	w.forEach = InOrder
+	w.forEach, w.sleep = InOrder, func(context.Context, time.Duration) {}
 	return &Stepper{w}
 }
 

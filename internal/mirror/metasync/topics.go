@@ -76,7 +76,7 @@ func (r *round) addTopics(ctx context.Context) {
 	var requests []mirror.TopicRequest
 	request := func(t ops.TopicState) mirror.TopicRequest {
 		return mirror.TopicRequest{Name: t.Name, SourceTopicID: model.TopicID(t.ID), Partitions: int32(len(t.Partitions)),
-			ReplicationFactor: r.mirror.ReplicationFactor}
+			ReplicationFactor: r.replicationFactor(t)}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.followed)) {
 		if t := r.catalog.Topics[name]; len(t.Partitions) > len(r.partitions(name)) {

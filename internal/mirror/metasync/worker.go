@@ -38,6 +38,7 @@ type worker struct {
 
 	// A Stepper replaces these.
 	now        func() time.Time
+	sleep      func(context.Context, time.Duration)
 	forEach    func(n int, do func(i int) error) []error
 	openLocal  func() (Cluster, error)
 	openSource func(mirror.Settings) (Cluster, error)
@@ -46,6 +47,7 @@ type worker struct {
 	local, source Cluster
 	connected     time.Time
 	settings      string // the encoded mirror of the last round
+	access        string // its encoded settings, with which the clients were opened
 	rounds        int64
 	copied        map[string]map[partition]copiedOffset // by consumer group or share group
 	slow          slowResults
@@ -53,10 +55,23 @@ type worker struct {
 	lateChecked   time.Time
 	gainedAt      time.Time // when a round last found a topic that had begun to copy
 
+	// applied is the newest cut that the copy has reached, and may be empty. pending is nil, or the one that it works towards.
+	applied, pending *cut
+	releasedAt       time.Time // see releaseDeleted
+
+	// The rounds that reach the source replace these; see report.MirrorSync.
+	heldBy       *report.MirrorHold
+	behindCut    []report.MirrorRange
+	latestStarts []report.MirrorOffset
+	coverage     *report.MirrorCoverage
+	origin       *report.MirrorOrigin
+	originAt     time.Time
+
 	mu struct {
 		sync.Mutex
 		status    report.MirrorSync
 		offsetsAt time.Time
+		originAt  time.Time
 		// settled has the topics that were copying in the last round, and whether they no longer count as pending. Each round
 		// replaces the map.
 		settled map[string]bool
@@ -72,12 +87,19 @@ type slowResults struct {
 
 func newWorker(cfg Config, m mirror.Mirror, stop context.CancelFunc) *worker {
 	w := &worker{cfg: cfg, name: m.Name, sourceID: m.SourceClusterID, stop: stop, changed: make(chan struct{}, 1)}
-	w.now, w.forEach = time.Now, ops.ForEach
+	w.now, w.forEach, w.sleep, w.applied = time.Now, ops.ForEach, sleep, &cut{}
 	w.openLocal = func() (Cluster, error) { return asCluster(cfg.Local()) }
 	w.openSource = func(s mirror.Settings) (Cluster, error) { return asCluster(cfg.Source(m.Name, s)) }
 	w.late, w.copied = map[partition]mirror.Range{}, map[string]map[partition]copiedOffset{}
 	w.mu.status, w.mu.offsetsAt = report.MirrorSync{Mirror: m.Name, Broker: cfg.Self}, time.Now()
 	return w
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
 }
 
 // status corrects the last round's result for the topics that have begun to copy since, as in a failback.
@@ -102,6 +124,10 @@ func (w *worker) published() (s report.MirrorSync, settled map[string]bool) {
 	defer w.mu.Unlock()
 	s = w.mu.status
 	s.OffsetsAgeMs = time.Since(w.mu.offsetsAt).Milliseconds()
+	if s.Origin != nil && s.Origin.Unknown == "" {
+		s.Origin = new(*s.Origin)
+		s.Origin.LagMs += time.Since(w.mu.originAt).Milliseconds()
+	}
 	return s, w.mu.settled
 }
 
@@ -124,7 +150,7 @@ func (w *worker) run(ctx context.Context) {
 		switch pending := w.status().PendingTopics > 0; {
 		case len(r.drained) > 0, r.grew, pending && time.Since(w.gainedAt) < eagerFor:
 			interval = min(interval, time.Second)
-		case pending:
+		case pending, w.pending != nil:
 			interval = min(interval, DefaultInterval)
 		}
 		w.pause(ctx, interval)
@@ -143,7 +169,7 @@ func (w *worker) runRound(ctx context.Context) *round {
 	return r
 }
 
-// pause ends early when the mirror has changed, has gained a topic, is ready for its promotion or has offsets to lower.
+// pause ends early when the mirror has changed, has gained a topic or is ready for a promotion.
 func (w *worker) pause(ctx context.Context, interval time.Duration) {
 	for timeout := time.After(interval); ; {
 		select {
@@ -153,7 +179,7 @@ func (w *worker) pause(ctx context.Context, interval time.Duration) {
 			return
 		case <-w.changed:
 			r, _ := w.newRound()
-			if mirror.Encode(r.mirror) != w.settings || len(r.drained) > 0 || w.gains(r) || len(r.beyondForks()) > 0 {
+			if mirror.Encode(r.mirror) != w.settings || len(r.readyPromotions()) > 0 || w.gains(r) {
 				return
 			}
 		}
@@ -201,6 +227,11 @@ func (w *worker) publish(r *round) {
 	}
 	s.Late, s.LateCheckedAt = bounded(s.Late), w.lateChecked
 	s.SkippedConfigs, s.MissingUsers = bounded(w.slow.skipped), bounded(w.slow.missingUsers)
+	s.HeldBy, s.LatestShareStarts, s.Origin = w.heldBy, w.latestStarts, w.origin
+	if w.coverage != nil {
+		s.Coverage = new(*w.coverage)
+		s.Coverage.BehindCut = bounded(w.behindCut)
+	}
 	s.WithheldACLs = w.slow.withheldACLs
 	if w.gains(r) {
 		w.gainedAt = r.began
@@ -211,12 +242,13 @@ func (w *worker) publish(r *round) {
 		settled[name] = wasSettled[name] && !slices.Contains(r.stopped, name)
 	}
 	if r.offsetsCurrent {
-		for _, name := range r.settled {
-			settled[name] = true
+		for _, name := range w.applied.settled {
+			if r.followed[name] {
+				settled[name] = true
+			}
 		}
 	}
-	// The round that creates the first topics has copied none of their offsets.
-	copied := r.offsetsCurrent && !r.unvalidated && (before.OffsetsCopied || !r.grew)
+	copied := r.offsetsCurrent && !r.unvalidated && w.applied.complete
 	s.OffsetsCopied = before.OffsetsCopied || copied
 	switch failed, fails := len(before.Problems) > 0, len(s.Problems) > 0; {
 	case failed && fails:
@@ -229,8 +261,9 @@ func (w *worker) publish(r *round) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mu.status, w.mu.settled = s, settled; copied {
-		w.mu.offsetsAt = r.began
+	w.mu.status, w.mu.settled, w.mu.originAt = s, settled, w.originAt
+	if copied {
+		w.mu.offsetsAt = w.applied.at
 	}
 }
 

@@ -12,11 +12,15 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/purgatory"
+	"tidemark/internal/record"
 	"tidemark/internal/replica"
 )
 
 // maxDetail bounds text that may come from the source.
 const maxDetail = 400
+
+// maxCompareBytes bounds the local reads for one partition of a response.
+const maxCompareBytes = 1 << 20
 
 // RoleOf returns who writes to a partition.
 func RoleOf(img *metadata.Image, tp model.TopicPartition) partition.MirrorRole {
@@ -131,7 +135,7 @@ func (t *Task) Bounded(s mirror.Step, start, end model.Offset) {
 // Fetched takes the result of mirror.Fetch, and returns how many bytes it appended.
 func (t *Task) Fetched(s mirror.Step, f mirror.Fetched) int {
 	if s.Compare && len(f.Records) > 0 {
-		f.Last = t.p.LastBatch()
+		f.Own = t.ownBatches(f.Records)
 	}
 	var batches []byte
 	var end model.Offset
@@ -159,6 +163,21 @@ func (t *Task) Fetched(s mirror.Step, f mirror.Fetched) int {
 	return appended
 }
 
+// ownBatches reads the local batches at the offsets of the source's, up to maxCompareBytes.
+func (t *Task) ownBatches(records []byte) (own []record.Batch) {
+	end := t.p.LogEnd()
+	for bytes := 0; bytes < maxCompareBytes; {
+		b, rest, err := record.Next(records)
+		if err != nil || b.CheckCRC() != nil || b.BaseOffset() >= end {
+			break
+		}
+		local := t.p.BatchAt(min(b.LastOffset(), end-1))
+		own, records = append(own, local), rest
+		bytes += max(len(local), len(b))
+	}
+	return own
+}
+
 func (t *Task) refreshed(epoch model.LeaderEpoch) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -183,7 +202,7 @@ func (t *Task) reconnect() {
 func (t *Task) Maintain() (r *mirror.Report, busy bool) {
 	if !t.dated { // not in Configure, which must not wait for the disk
 		t.dated = true
-		if last := t.p.LastBatch(); last != nil {
+		if last := t.p.BatchAt(t.p.LogEnd() - 1); last != nil {
 			t.mu.Lock()
 			t.copier.HasRecordsOf(time.UnixMilli(last.MaxTimestamp()), t.now())
 			t.mu.Unlock()

@@ -40,7 +40,6 @@ type cluster struct {
 	reached      model.Offset      // the highest high watermark while it followed the source
 	reachedEpoch model.LeaderEpoch // the highest epoch below that
 	misdirected  bool
-	command      *failoverCommand // while it waits
 
 	copyBegan time.Time // from an empty log
 	servedBy  *broker   // the first replica of the source that sent records since then
@@ -91,6 +90,7 @@ func (c *cluster) commit(records []metadata.Record) {
 	}
 	c.images = append(c.images, d.Apply(c.image().Offset+model.Offset(len(records)), 1))
 	c.core.Replayed(c.image())
+	c.resolveOffsets()
 	if p := c.partition(); p != nil {
 		c.w.logf("%s: leader %d epoch %d isr %v %v", c.name, p.Leader, p.LeaderEpoch, p.ISR, c.image().TopicConfig(tp.Topic))
 	}

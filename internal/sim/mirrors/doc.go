@@ -8,5 +8,6 @@
 //	go test ./internal/sim/mirrors -seed=81 -v
 //
 // Every seed mirrors a topic under faults, promotes it or fails over, fails back, and promotes again. check_test.go has
-// the invariants of package mirror, and groups_test.go those of group offsets.
+// the invariants of package mirror, and groups_test.go those of group offsets. pipeline_test.go runs an exactly-once job
+// over four such partitions, under one sync.
 package mirrors

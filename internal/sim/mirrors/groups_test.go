@@ -15,12 +15,14 @@ type group struct {
 	offset  *offset // nil before the first commit
 }
 
-// offset is one commit. It is immutable, so its address identifies it.
+// offset is one commit. Its address identifies it.
 type offset struct {
 	ops.Commit
 	by       *syncer // nil for a consumer or an operator
 	promoted bool    // a consumer has read records from the fork on
 }
+
+func (o *offset) latest() int64 { return max(o.Offset, int64(o.Mark.Latest)) }
 
 // consume is one event of a group: it joins, leaves, commits its progress or is reset to an earlier offset.
 func (c *cluster) consume() {
@@ -47,6 +49,9 @@ func (c *cluster) consume() {
 	}
 	if takeover := mirror.PartitionOf(c.image(), tp).Takeover; takeover != nil {
 		o.promoted = at > takeover.Fork
+	}
+	if readOnly {
+		o.Mark.Origin = mirror.Consumed
 	}
 	w.logf("%s: group %s commits %+v", c.name, id, o.Commit)
 	g.offset = o
@@ -113,6 +118,9 @@ func (w *world) runUntil(reached func() bool) bool {
 // checkCommit runs before the coordinator accepts an offset from the sync.
 func (s *syncer) checkCommit(id string, commit ops.Commit) {
 	w, c := s.b.c.w, s.b.c
+	if read := s.round.local[id]; read != nil && commit.Mark.Origin == mirror.Consumed && commit.Offset == read.Offset {
+		return // it only adds the latest offset
+	}
 	takeover := mirror.PartitionOf(c.image(), tp).Takeover
 	if commit.Offset > int64(c.reached) {
 		w.failf("SyncedOffsetsBelowFork: %s commits %+v for group %s, but the mirror has only reached offset %d; takeover %+v",
@@ -122,9 +130,6 @@ func (s *syncer) checkCommit(id string, commit ops.Commit) {
 		w.failf("SyncedEpochWasCopied: %s commits %+v for group %s, but the mirror has only reached epoch %d",
 			s.b, commit, id, c.reachedEpoch)
 	}
-	if !c.state().Follows() {
-		w.hit("offset committed after the switch")
-	}
 	if source := s.round.source[id]; source != nil && source.Offset > commit.Offset {
 		w.hit("offset capped")
 	}
@@ -132,8 +137,8 @@ func (s *syncer) checkCommit(id string, commit ops.Commit) {
 	old := c.groups[id].offset
 	switch {
 	case old == nil || old != s.round.local[id] || old.Offset <= commit.Offset:
-	case old.by != nil && mirror.PartitionOf(s.round.img, tp).Takeover != nil:
-		w.hit("offset lowered to the fork")
+	case old.Mark.Origin == mirror.Inherited:
+		w.hit("inherited offset lowered")
 	case old.by != nil:
 		w.hit("offset lowered")
 	case s.hasSent[id][old.Offset]: // it cannot be distinguished from the sync's own
@@ -144,18 +149,16 @@ func (s *syncer) checkCommit(id string, commit ops.Commit) {
 	}
 }
 
-// checkRound runs after a round without problems. For the commits of other workers, see failoverCommand.poll.
+// checkRound runs after a round without problems.
 func (s *syncer) checkRound() {
 	w, c, r := s.b.c.w, s.b.c, s.round
-	takeover := mirror.PartitionOf(r.img, tp).Takeover
 	for _, id := range groupIDs {
 		o, source := c.groups[id].offset, r.source[id]
 		switch {
 		case o == nil || r.active[id]:
-		case takeover != nil && o.by == s && o.Offset > int64(takeover.Fork):
-			w.failf("SyncedOffsetsBelowFork: group %s has %+v after a round of %s, and the fork is %d", id, o.Commit, s.b, takeover.Fork)
-		case source == nil || r.end == nil:
-		case o.by == s && o.Offset != min(source.Offset, r.end.Offset), o == r.local[id] && o.Offset < min(source.Offset, r.end.Offset):
+		case source == nil || r.end == nil || !c.state().Follows():
+		case o.by == s && o.Mark.Origin == mirror.Copied && o.latest() != min(source.Offset, r.end.Offset),
+			o == r.local[id] && o.latest() < min(source.Offset, r.end.Offset):
 			w.failf("OffsetsFollowSource: group %s has %+v after a round of %s that read %+v and the high watermark %d", id, o.Commit,
 				s.b, source.Commit, r.end.Offset)
 		case o.by == nil && o.Offset > source.Offset:
@@ -169,22 +172,33 @@ func (c *cluster) checkPromotedOffsets() {
 	end := int64(c.leader().p.HighWatermark())
 	for _, id := range groupIDs {
 		source, o := c.source.groups[id].offset, c.groups[id].offset
+		if source != nil && o != nil && o.Mark.Origin != mirror.Consumed && o.Offset > source.Offset {
+			c.w.failf("OffsetsFollowSource: group %s is promoted with %+v, and has %+v in the source", id, o, source.Commit)
+		}
 		if source != nil && (o == nil || o.Offset < min(source.Offset, end)) {
 			c.w.failf("PromotionLosesNothing: group %s has %+v, and %+v in the source", id, o, source.Commit)
 		}
 	}
 }
 
-// awaitOffsetsBelowFork finishes a round that knows the fork, for checkRound.
-func (c *cluster) awaitOffsetsBelowFork() {
-	c.stopConsumers()
-	for _, b := range c.brokers {
-		if s := b.sync; s != nil && mirror.PartitionOf(s.image(), tp).Takeover != nil {
-			for i := 0; !s.finishRound() || mirror.PartitionOf(s.round.img, tp).Takeover == nil; i++ {
-				if i == 100 {
-					c.w.failf("Liveness: no round of %s succeeds", b)
-				}
-			}
+// resolveOffsets is the coordinator's reaction to new metadata.
+func (c *cluster) resolveOffsets() {
+	stage := mirror.StageOf(c.image(), tp)
+	for _, id := range groupIDs {
+		o := c.groups[id].offset
+		if o == nil {
+			continue
 		}
+		p := stage.Resolve(mirror.Position{Offset: model.Offset(o.Offset), LeaderEpoch: model.LeaderEpoch(o.LeaderEpoch), Mark: o.Mark})
+		o.promoted = o.promoted && !stage.Follows
+		switch lowered := int64(p.Offset) < o.Offset; {
+		case lowered && o.promoted:
+			c.w.failf("LocalProgressKept: the coordinator rewinds group %s from %+v to %+v", id, o.Commit, p)
+		case stage.PromotionEpoch > 0 && !o.promoted && p.LeaderEpoch < stage.PromotionEpoch && max(p.Offset, p.Mark.Latest) > stage.Fork:
+			c.w.failf("SyncedOffsetsBelowFork: group %s has %+v, and the fork is %d", id, p, stage.Fork)
+		case lowered:
+			c.w.hit("offset lowered to the fork")
+		}
+		o.Offset, o.LeaderEpoch, o.Mark = int64(p.Offset), int32(p.LeaderEpoch), p.Mark
 	}
 }

@@ -286,6 +286,8 @@ func (w *world) operate(c *cluster) {
 			w.hit("rebuilt")
 			c.rebuilt = true
 		}
+	case mirror.SourceDiverged:
+		w.failf("NoFalseAlarm: %+v", s)
 	case mirror.TopicRecreated, mirror.TopicDeleted, mirror.ClusterChanged:
 		if !c.misdirected {
 			w.failf("NoFalseAlarm: %+v", s)
@@ -378,8 +380,8 @@ func (w *world) awaitCopy(c *cluster) {
 	c.checkCopy()
 }
 
-func (w *world) scenario() {
-	a, b, minISR := w.a, w.b, strconv.Itoa(w.minISR)
+func (w *world) createTopic() {
+	a, minISR := w.a, strconv.Itoa(w.minISR)
 	a.decide(&controller.CreateTopics{Topics: []controller.NewTopic{{Name: tp.Topic, Partitions: 1, ReplicationFactor: 3,
 		Configs: []controller.ConfigEntry{{Name: "min.insync.replicas", Value: &minISR}}}}})
 	if w.extended && w.sideChance(40) {
@@ -387,10 +389,34 @@ func (w *world) scenario() {
 		p.LeaderEpoch, p.PartitionEpoch = controller.EpochHeadroom-model.LeaderEpoch(w.side.IntN(4)), p.PartitionEpoch+1
 		a.commit([]metadata.Record{p.Record(a.image().Topics.ByName[tp.Topic], 0)})
 	}
-	w.run(w.rng.IntN(200), false, true)
+}
+
+// deleteOpenTransaction leaves a transaction that a new mirror never sees, and that is still open after a failback.
+func (c *cluster) deleteOpenTransaction() {
+	c.w.until("the source has settled", c.settled)
+	c.leader().produce(1_000_003, false)
+	c.w.until("the transaction is replicated", c.settled)
+	c.deleted = c.leader().p.HighWatermark()
+	_, err := c.leader().p.DeleteRecords(c.deleted)
+	c.w.must(err)
+	c.leader().perform()
+}
+
+func (w *world) mirrorTopic() {
+	a, b, minISR := w.a, w.b, strconv.Itoa(w.minISR)
 	w.follow(b, a)
 	w.must(b.alter(mirror.Request{Action: mirror.AddTopics, Topics: []mirror.TopicRequest{{Name: tp.Topic, SourceTopicID: a.topicID(),
 		Partitions: 1, ReplicationFactor: 3, Configs: map[string]string{"min.insync.replicas": minISR}}}}))
+}
+
+func (w *world) scenario() {
+	a, b := w.a, w.b
+	w.createTopic()
+	w.run(w.rng.IntN(200), false, true)
+	if w.seed%8 == 0 && !w.log.Compact {
+		a.deleteOpenTransaction()
+	}
+	w.mirrorTopic()
 	w.mayElectUnclean = w.unclean
 	w.run(500+w.rng.IntN(1500), true, true)
 	aimed := w.extended && b.aimFailover()
@@ -404,13 +430,13 @@ func (w *world) scenario() {
 	if !aimed && w.chance(30) {
 		w.promote(b)
 	} else {
-		b.failover()
+		w.must(b.alter(mirror.Request{Action: mirror.Failover}))
 		b.unproven = b.unproven || w.localUnclean || mirror.PartitionOf(b.image(), tp).Stale
 	}
 	w.run(600, !aimed || w.sideChance(30), true) // both clusters have producers, unless the source is idle
 	w.idle = nil
 	w.until("the topic is promoted", func() bool { return b.state().State == mirror.Promoted })
-	b.awaitOffsetsBelowFork()
+	b.stopConsumers()
 	takeover := mirror.PartitionOf(b.image(), tp).Takeover
 	if takeover.Aborted > 0 {
 		w.hit("aborted")
@@ -453,9 +479,8 @@ var rareStates = []string{
 	"aborted", "kept by a follower", "keys compared", "local unclean election", "lost", "marker compacted", "purged", "rebuilt", "saved",
 	"stale", "stopped", "epoch raised", "invalid response", "other source",
 	"group active", "group ahead", "high watermark requested after the switch", "offset beyond the source's end", "offset capped",
-	"offset committed after the switch", "offset lowered", "offset lowered to the fork", "promoted by the sync",
-	"progress read after the switch", "deleted transaction aborted", "offset of a former worker lowered",
-	"offset lowered by the command before the takeover", "offset lowered by the command after the takeover",
+	"offset rejected after the switch", "offset lowered", "offset lowered to the fork", "promoted by the sync",
+	"progress read after the switch", "deleted transaction aborted", "inherited offset lowered",
 }
 
 // TestMirrors runs -seeds seeds, and a quarter as many extended ones.

@@ -105,9 +105,6 @@ func (w *world) stepGroups() {
 		if w.producing && w.sideChance(8) {
 			c.consume()
 		}
-		if c.command != nil && w.steps%pollSteps == 0 {
-			c.command.poll()
-		}
 		for _, b := range c.brokers {
 			if b.sync != nil && w.steps >= b.sync.due {
 				b.sync.advance()
@@ -176,8 +173,9 @@ func (a *admin) AlterMirror(_ context.Context, r mirror.Request) ([]mirror.Topic
 	return nil, err
 }
 
-// LogEnds reaches the leader that the worker's broker knows, which may have been deposed or promoted since.
-func (a *admin) LogEnds(_ context.Context, epochs map[model.TopicPartition]int32) (map[model.TopicPartition]ops.LogEnd, error) {
+// LogBounds reaches the leader that the worker's broker knows, which may have been deposed or promoted since.
+func (a *admin) LogBounds(_ context.Context, bound ops.Bound, epochs map[model.TopicPartition]int32) (
+	map[model.TopicPartition]ops.LogEnd, error) {
 	epoch, requested := epochs[tp]
 	if !requested {
 		return nil, nil
@@ -193,18 +191,28 @@ func (a *admin) LogEnds(_ context.Context, epochs map[model.TopicPartition]int32
 	if a.isLocal() && !a.c.state().Follows() {
 		a.c.w.hit("high watermark requested after the switch")
 	}
-	leader := a.c.brokers[p.Leader-1].p
-	found, err := leader.ListOffset(partition.Lookup{Timestamp: partition.Latest, CurrentEpoch: model.LeaderEpoch(epoch)})
-	if err != nil {
+	end, err := listBound(a.c.brokers[p.Leader-1].p, bound, epoch)
+	switch r := &a.s.round; {
+	case err != nil:
 		return nil, err
-	}
-	end := ops.LogEnd{Offset: int64(found.Offset), LeaderEpoch: int32(found.Epoch)}
-	if r := &a.s.round; !a.isLocal() {
+	case !a.isLocal():
 		r.sourceEnd = &end
-	} else if r.end == nil {
+	case r.end == nil && bound == ops.HighWatermark:
 		r.end = &end
 	}
 	return map[model.TopicPartition]ops.LogEnd{tp: end}, nil
+}
+
+func listBound(leader *partition.Partition, bound ops.Bound, epoch int32) (ops.LogEnd, error) {
+	q := partition.Lookup{Timestamp: partition.Latest, CurrentEpoch: model.LeaderEpoch(epoch)}
+	if bound == ops.LastStable {
+		q.Isolation = partition.ReadCommitted
+	}
+	if bound == ops.LogStart {
+		q.Timestamp = partition.Earliest
+	}
+	found, err := leader.ListOffset(q)
+	return ops.LogEnd{Offset: int64(found.Offset), LeaderEpoch: int32(found.Epoch)}, err
 }
 
 func (a *admin) GroupListing(context.Context) (listed []ops.GroupSummary, err error) {
@@ -238,8 +246,12 @@ func (a *admin) Committed(_ context.Context, id string, _ bool) (ops.Commits, er
 	return ops.Commits{tp: o.Commit}, nil
 }
 
-// CommitOffsets may also succeed without a response.
-func (a *admin) CommitOffsets(_ context.Context, id string, commits ops.Commits) (int, error) {
+func (a *admin) MarkedOffsets(ctx context.Context, id string) (ops.Commits, error) {
+	return a.Committed(ctx, id, false)
+}
+
+// CopyOffsets may also succeed without a response.
+func (a *admin) CopyOffsets(_ context.Context, id string, commits ops.Commits, _ func(string) model.TopicID) error {
 	s, g, commit := a.s, a.c.groups[id], commits[tp]
 	err := a.send()
 	if old := s.round.local[id]; old != nil { // if the commit fails, the sync regards both as its own
@@ -247,16 +259,19 @@ func (a *admin) CommitOffsets(_ context.Context, id string, commits ops.Commits)
 	}
 	switch s.hasSent[id][commit.Offset] = true; {
 	case err != nil:
-		return 0, err
+		return err
+	case !a.c.state().Follows():
+		a.c.w.hit("offset rejected after the switch")
+		return kerr.PolicyViolation
 	case g.members:
 		a.c.w.hit("group active")
 		s.round.active[id] = true
-		return 0, kerr.NonEmptyGroup
+		return kerr.NonEmptyGroup
 	}
 	a.c.w.logf("%s copies %+v to group %s", s.b, commit, id)
 	s.checkCommit(id, commit)
 	if g.offset = (&offset{Commit: commit, by: s}); a.c.w.sideChance(5) {
-		return 0, errTimeout
+		return errTimeout
 	}
-	return 1, nil
+	return nil
 }

@@ -1,0 +1,62 @@
+package mirror
+
+import (
+	"slices"
+	"testing"
+
+	"tidemark/internal/record"
+)
+
+func TestEqualEpochsAreNoProof(t *testing.T) {
+	s := newStory(t, nil)
+	s.probe(12)
+	got := s.fetch(Fetched{HighWatermark: 12, Records: slices.Concat(batch(9, 5, "x"), batch(10, 5, "y")),
+		Own: []record.Batch{batch(9, 5, "a")}})
+	s.want(SourceDiverged)
+	if got != nil || !s.report().Replaced {
+		t.Errorf("appends %d bytes and reports %+v", len(got), s.report())
+	}
+}
+
+// The source's log ended at 7, and has grown again under another local leader.
+func TestRestoredSourceMustMatchFromItsOldEnd(t *testing.T) {
+	for second, want := range map[string]Reason{"b": CaughtUp, "other": SourceDiverged} {
+		s := newStory(t, func(s *story) { s.at.Epoch = 5 })
+		s.probe(7)
+		r := s.report()
+		s = newStory(t, func(s *story) { s.cfg.Partition = Partition{Suspect: r.Suspect, SuspectFrom: r.SuspectFrom} })
+		s.probe(10)
+		own := []record.Batch{batch(7, 5, "a"), batch(8, 5, "b"), batch(9, 5, "c")}
+		s.fetch(Fetched{HighWatermark: 10, Records: own[0], Own: own[:1]})
+		s.want(SourceDiverged)
+		if step := s.next(Fetch); step.Offset != 8 {
+			t.Fatalf("%+v", step)
+		}
+		s.fetch(Fetched{HighWatermark: 10, Records: slices.Concat(batch(8, 5, second), own[2]), Own: own[1:]})
+		s.want(want)
+	}
+}
+
+func TestSourceWithAnEarlierEpochCanBeCopiedAgain(t *testing.T) {
+	s := newStory(t, func(s *story) { s.at.Epoch = 2 })
+	s.locate()
+	s.now = s.now.Add(staleMetadataMax)
+	s.locate()
+	s.want(SourceDiverged)
+	s.wantNoReset()
+	s.cfg.Partition.Rebuild = true
+	s.c.Configure(s.cfg, s.now)
+	s.locate()
+	if r, _ := s.c.PendingReset(s.l); !r.Restart {
+		t.Errorf("reset %+v", r)
+	}
+}
+
+func FuzzOffsetMark(f *testing.F) {
+	f.Add(OffsetMark{Copied, 7, "note"}.Encode())
+	f.Fuzz(func(t *testing.T, p []byte) {
+		if m := DecodeOffsetMark(p); m != (OffsetMark{}) && !slices.Equal(m.Encode(), p) {
+			t.Errorf("%x decodes to %+v", p, m)
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/mirror"
+	"tidemark/test/cluster"
+	"tidemark/test/level"
+)
+
+func (s *site) deleteBefore(topic string, offset int64) {
+	s.Helper()
+	results, err := s.adm.DeleteRecords(s.Context(), kadm.Offsets{topic: {0: {Topic: topic, At: offset}}})
+	s.ok(errors.Join(err, results.Error()))
+}
+
+// The restored source reuses its leader epoch, and has passed the mirror's end when the mirror sees it again.
+func TestRestoredSourceStopsTheMirror(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1), start(t, 1)
+	east.create("orders", 1)
+	east.produce("orders", 0, "a")
+	n, saved := east.c.Node(1), filepath.Join(t.TempDir(), "disks")
+	whileStopped := func(do func() error) {
+		n.Stop()
+		east.ok(do())
+		n.Start()
+		n.WaitReady()
+	}
+	whileStopped(func() error { return os.CopyFS(saved, os.DirFS(n.Dir)) })
+	east.produce("orders", 0, "lost")
+	west.follow("dr", east, "orders")
+	west.mirrors("pause", "dr")
+	whileStopped(func() error { return errors.Join(os.RemoveAll(n.Dir), os.CopyFS(n.Dir, os.DirFS(saved))) })
+	east.produce("orders", 0, "other")
+	east.produce("orders", 0, "more")
+	west.mirrors("resume", "dr")
+	m := west.await("dr", "a decision", func(m *report.Mirror) bool { return m.Stopped > 0 || m.Topics[0].Statuses[0].LogEnd > 2 })
+	if m.Reason != mirror.SourceDiverged {
+		t.Fatalf("the mirror continues: %+v", m.Topics)
+	}
+	west.crashInto(cluster.Binary(t))
+	west.awaitReason("dr", "orders", mirror.SourceDiverged)
+	west.awaitPage("/v1/explain", "restore of its disks")
+	west.rejects("--discard-unsaved", "resume", "dr", "--rebuild", "--yes")
+	west.mirrors("resume", "dr", "--rebuild", "--discard-unsaved", "--yes", "--wait")
+	wantSameLogs(east, west, "orders")
+}
+
+func TestReplicationFactorOfTheSource(t *testing.T) {
+	level.Long(t)
+	east, west := start(t, 2, "default.replication.factor=2"), start(t, 2, "default.replication.factor=1")
+	east.create("first", 1)
+	out := west.repeat("create", "dr", "--source", east.addr, "--topics", ".*", "--sync-interval", "200ms", "--wait", "-o", "json")
+	west.wantText(out, "first (1 instead of 2)")
+	west.mirrors("alter", "dr", "--replication-factor", "source")
+	east.create("second", 1)
+	west.awaitCopy(east, "second")
+	west.awaitRounds("dr", 2)
+	const warning = "fewer replicas than the source in 1 topic: first (1 instead of 2)"
+	west.wantText(west.mirrors("describe", "dr"), warning)
+	west.wantText(west.mirrors("failover", "dr", "--dry-run"), warning)
+}
+
+func TestFailoverPlanListsWhatIsMissing(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1), start(t, 1)
+	east.create("orders", 1)
+	east.produce("orders", 0, "a")
+	east.commit("app", "orders", 1)
+	west.follow("dr", east, ".*")
+	west.mirrors("pause", "dr")
+	west.create("taken", 1)
+	east.create("taken", 2)
+	east.produce("orders", 0, "b", "c")
+	east.produce("orders", 0, "d")
+	east.deleteBefore("orders", 3)
+	west.mirrors("resume", "dr")
+	west.awaitCopy(east, "orders")
+	west.awaitRounds("dr", 2)
+	west.mirrors("pause", "dr", "--topic", "orders")
+	east.c.Node(1).Kill()
+	west.wantText(west.mirrors("failover", "dr", "--dry-run"), "taken (2 of 2 partitions)", "orders-0 (offsets 1 to 2)",
+		"orders-0 (paused)", "reset-offsets: app")
+}
+
+func TestDeletedRecordsAreRecoverable(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1), start(t, 1)
+	east.create("orders", 1, "segment.bytes=1048576")
+	west.mirrors("create", "dr", "--source", east.addr, "--topics", "orders", "--keep-deleted", "1h", "--config", "segment.ms=1", "--wait")
+	for _, value := range []string{"first", "aborted", "last"} {
+		east.ok(east.beginWriting(value, "orders", value).EndTransaction(t.Context(), kgo.TransactionEndTry(value != "aborted")))
+		east.committed("orders")
+		west.awaitCopy(east, "orders")
+	}
+	east.deleteBefore("orders", 6)
+	var kept []string
+	west.eventually(func(context.Context) error {
+		kept, _ = filepath.Glob(filepath.Join(west.c.Node(1).Dir, "orders-0", "*.kept-*"))
+		if len(kept) == 0 {
+			return errors.New("no segment is deleted yet")
+		}
+		return nil
+	})
+	west.crashInto(cluster.Binary(t))
+	lines, err := exec.CommandContext(t.Context(), cluster.Binary(t), "lost-found", "export-deleted", filepath.Dir(kept[0]),
+		"--before", "6").Output()
+	west.ok(err)
+	east.create("recovered", 1)
+	cluster.Run(t, string(lines), "produce", "recovered", "--json", "--bootstrap-server", east.addr)
+	var got []string
+	for _, r := range east.committed("recovered")[0] {
+		got = append(got, string(r.Value))
+	}
+	if strings.Join(got, " ") != "first last" {
+		t.Errorf("recovered %q", got)
+	}
+}
+
+func TestChainReportsLagBehindItsOrigin(t *testing.T) {
+	level.Integration(t)
+	origin, middle, end := start(t, 1), start(t, 1), start(t, 1)
+	origin.create("orders", 1)
+	origin.produce("orders", 0, "a")
+	middle.follow("first", origin, "orders")
+	end.follow("second", middle, "orders")
+	middle.mirrors("pause", "first")
+	m := middle.await("first", "lag", func(m *report.Mirror) bool { return m.LagMs > 1000 })
+	end.awaitRounds("second", 2)
+	end.wantText(end.mirrors("describe", "second"), "Lag behind the origin, cluster "+m.SourceClusterID)
+	end.await("second", "the origin's lag", func(e *report.Mirror) bool { return e.Sync.Origin != nil && e.Sync.Origin.LagMs >= m.LagMs })
+}
