@@ -262,6 +262,11 @@ func (s *segment) newest() (int64, error) {
 	if st, ok, err := s.largestStamp(); ok || err != nil {
 		return st.ts, err
 	}
+	return s.modified()
+}
+
+// modified is when the segment's file was last changed, in ms.
+func (s *segment) modified() (int64, error) {
 	s.env.dirMu.RLock()
 	defer s.env.dirMu.RUnlock()
 	e, err := s.env.fs.Stat(s.env.path(s.base, logSuffix))

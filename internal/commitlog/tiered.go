@@ -235,6 +235,9 @@ func (l *Log) exceedsLocalRetention(tier TierConfig, s *segment, total int64, no
 		return s.size() == 0, nil
 	}
 	at, err := l.newestForRetention(s, now)
+	if err == nil && at > now.UnixMilli() { // the records stay readable in the store, so their age on this disk decides
+		at, err = s.modified()
+	}
 	return err == nil && now.UnixMilli()-at > tier.LocalRetention.Milliseconds(), err
 }
 

@@ -61,7 +61,11 @@ type provider struct {
 	retrieve func(*credentials.CredContext) (credentials.Value, error)
 	expired  func() bool
 	last     atomic.Pointer[credentials.Value]
+	retryAt  time.Time // of a failed early refresh; guarded by the library's cache
 }
+
+// refreshRetry is the pause after a failed early refresh. All requests wait while a refresh runs.
+const refreshRetry = time.Minute
 
 func newProvider(cfg S3Config, transport *http.Transport) (*provider, error) {
 	c := cfg.Credentials
@@ -173,12 +177,17 @@ func parseCredentials(text, profile string) (v credentials.Value) {
 func (p *provider) cache() *credentials.Credentials { return credentials.New(p) }
 
 func (p *provider) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }
-func (p *provider) IsExpired() bool                      { return p.expired() }
+func (p *provider) IsExpired() bool                      { return !time.Now().Before(p.retryAt) && p.expired() }
 
 func (p *provider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	v, err := p.retrieve(cc)
 	if err == nil && v.AccessKeyID == "" {
 		err = errors.New("the response contains no access key")
+	}
+	// The library refreshes well before the expiration, so the previous credentials outlast a short outage of their source.
+	if last := p.last.Load(); err != nil && last != nil && time.Now().Before(last.Expiration) {
+		p.retryAt = time.Now().Add(min(refreshRetry, time.Until(last.Expiration)))
+		return *last, nil
 	}
 	if err != nil {
 		return credentials.Value{}, credentialsError{fmt.Errorf("no %s credentials: %w", p.source, err)}

@@ -19,6 +19,7 @@ const (
 	NotFound    Class = "not-found"  // the object does not exist
 	Corrupt     Class = "corrupt"    // the object is too short, too long or fails a checksum
 	Full        Class = "full"       // the store has no free space, or its quota is exceeded
+	Archived    Class = "archived"   // the object is in a storage class that must be restored before a read
 	Other       Class = "other"
 )
 

@@ -40,12 +40,17 @@ type S3 struct {
 	core      *minio.Core
 	creds     *provider
 	transport *http.Transport
+	versions  versionWatch
 }
 
-// Validate checks the bucket's name and the endpoint, without reading a file or the environment.
+// Validate checks the bucket's name, the storage class and the endpoint, without reading a file or the environment.
 func (c S3Config) Validate() error {
 	if err := s3utils.CheckValidBucketName(c.Bucket); err != nil {
 		return fmt.Errorf("invalid bucket name %q: %w", c.Bucket, err)
+	}
+	if class := strings.ToUpper(c.StorageClass); class == "GLACIER" || class == "DEEP_ARCHIVE" {
+		return fmt.Errorf("objects in the storage class %s cannot be read until they are restored; use one that allows immediate "+
+			"reads, such as STANDARD_IA or GLACIER_IR", class)
 	}
 	_, _, err := parseEndpoint(c.Endpoint)
 	return err
@@ -73,11 +78,14 @@ func NewS3(cfg S3Config) (*S3, error) {
 	if cfg.PathStyle != nil {
 		lookup = map[bool]minio.BucketLookupType{true: minio.BucketLookupPath, false: minio.BucketLookupDNS}[*cfg.PathStyle]
 	}
-	s.core, err = minio.NewCore(host, &minio.Options{Creds: s.creds.cache(), Secure: secure, Transport: s.transport, Region: cfg.Region,
+	s.versions.next = s.transport
+	s.core, err = minio.NewCore(host, &minio.Options{Creds: s.creds.cache(), Secure: secure, Transport: &s.versions, Region: cfg.Region,
 		BucketLookup: lookup, MaxRetries: cmp.Or(cfg.Attempts, 3)})
 	if err != nil {
 		return nil, fmt.Errorf("invalid endpoint %q: %w", host, err)
 	}
+	// By default the library replaces AWS's host names by dual-stack ones, which bypass an IPv4 VPC endpoint's private DNS.
+	s.core.SetS3EnableDualstack(strings.Contains(host, ".dualstack."))
 	return s, nil
 }
 

@@ -25,7 +25,7 @@ func (inv *Inventory) Verify(ctx context.Context, b layout.Bucket, workers int, 
 			_, err = b.Manifest(ctx, all[i].Name)
 			expired[i], err = objstore.IsNotFound(err), ignoreNotFound(err)
 		}
-		if err == nil {
+		if err == nil && !expired[i] {
 			done(int64(all[i].Segment.Size))
 		}
 		return err
