@@ -79,8 +79,11 @@ func (b *Broker) Apply(img *metadata.Image, d *metadata.Delta) {
 		// controller, which doesn't know replicas that are ours.
 		b.disks.SetStrayAside()
 		b.observeISRs(changes)
-		if timers || b.apply.current != self {
-			b.dropRemoteRanges()
+		if timers && b.apply.current != nil {
+			b.beginDisabling(prev, img)
+		}
+		if timers || b.apply.current != self || slices.ContainsFunc(changes, awaitsRebuild) {
+			b.dropRemoteRanges(img)
 		}
 		b.apply.current = self
 		b.mirrorsChanged(img, d)
@@ -315,6 +318,7 @@ func (b *Broker) follow(followers []*change, img *metadata.Image) {
 	for _, c := range followers {
 		if c.old == nil || c.old.LeaderEpoch != c.new.LeaderEpoch || c.new.Leader < 0 {
 			stop = append(stop, c)
+			c.h.untiered = b.lacksUntieredRange(c.h, c.new, img)
 		}
 	}
 	b.cfg.Fetchers.Remove(names(stop)) // invariant 3
@@ -344,7 +348,7 @@ func (b *Broker) follow(followers []*change, img *metadata.Image) {
 
 // assignment is what a fetcher has to know; false if there is nobody to fetch from.
 func (b *Broker) assignment(h *hosted, mp *metadata.Partition, at *addresses) (fetcher.Assignment, bool) {
-	if mp.Leader < 0 || mp.Leader == b.cfg.Self || h.Dir().Err() != nil || at.img.IsRecovering(h.P.TP().Topic) {
+	if mp.Leader < 0 || mp.Leader == b.cfg.Self || h.Dir().Err() != nil || at.img.IsRecovering(h.P.TP().Topic) || h.untiered {
 		return fetcher.Assignment{}, false
 	}
 	addr, outOfSync := at.of(mp.Leader), !slices.Contains(mp.ISR, b.cfg.Self)

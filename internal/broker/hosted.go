@@ -23,6 +23,8 @@ type hosted struct {
 	// leads is the leader epoch in which the coordinators were told that this
 	// replica leads, NoLeaderEpoch if they were not. Guarded by apply.
 	leads model.LeaderEpoch
+	// untiered keeps a follower from fetching until dropRemoteRanges has decided on its remote range. Guarded by apply.
+	untiered bool
 }
 
 // load opens the replicas that img gives to this broker. The caller holds apply.

@@ -8,7 +8,6 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/fetcher"
-	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
@@ -25,15 +24,18 @@ func (b *Broker) Tiers() bool { return b.cfg.Remote != nil }
 // resolveTier adds the settings of tiered storage to c, which has the total retention.
 func (b *Broker) resolveTier(img *metadata.Image, l lookup, topic string, c *topicConfig) {
 	own := func(name string) bool { return strings.EqualFold(strings.TrimSpace(l.own[name]), "true") }
+	_, disabling := img.TierDisabling(topic)
 	t := partition.TierSettings{
+		Disabling:       disabling,
 		Enabled:         img.IsTiered(topic),
-		CopyDisabled:    own("remote.log.copy.disable") || b.cfg.Remote == nil,
+		CopyDisabled:    own("remote.log.copy.disable") || b.cfg.Remote == nil || disabling,
 		DeleteOnDisable: own("remote.log.delete.on.disable"),
 	}
 	if !t.Enabled && !t.DeleteOnDisable && b.cfg.Remote == nil {
 		return
 	}
 	t.FastFollower = l.bool(fastFollowers) || !l.has(fastFollowers) && img.FastFollowersByDefault()
+	t.FastFollower = t.FastFollower && !disabling
 	t.FetchWait = l.millis("remote.fetch.max.wait.ms", 500)
 	t.ListOffsetsTimeout = l.millis("remote.list.offsets.request.timeout.ms", 30000)
 	localAge := time.Duration(localLimit(l.int("local.retention.ms", inheritsRetention),
@@ -48,7 +50,7 @@ func (b *Broker) resolveTier(img *metadata.Image, l lookup, topic string, c *top
 	t.LocalBytes = localBytes
 	c.settings.Tier = t
 	c.log.Tier = commitlog.TierConfig{
-		Enabled: t.Enabled, Possible: b.cfg.Remote != nil, CopyDisabled: t.CopyDisabled,
+		Enabled: t.Enabled, Possible: b.cfg.Remote != nil, CopyDisabled: t.CopyDisabled, Disabling: disabling,
 		LocalRetention: localAge, LocalRetentionBytes: localBytes,
 	}
 	if t.Enabled { // the broker's default policy can change to compact, which would make the tiers differ
@@ -73,20 +75,6 @@ func copyLag(lag, local int64) int64 {
 		local = math.MaxInt64
 	}
 	return min(lag, local)
-}
-
-// dropRemoteRanges completes the disabling of tiered storage. The metadata must be current: an
-// older image may predate the enabling. The caller holds apply.
-func (b *Broker) dropRemoteRanges() {
-	for _, h := range b.set.Load().sorted {
-		if !h.P.Log().HasRemoteRange() {
-			continue
-		}
-		if err := h.P.DropRemoteRange(); err != nil {
-			b.cfg.Events.Emit(b.event(journal.ReplicaFailed, h.P.TP(), "disable-tiering", err.Error()))
-		}
-		perform(h.P)
-	}
 }
 
 var _ fetcher.TieredReplica = following{}

@@ -111,3 +111,6 @@ func TestRepeatedRecoveryInOneDeltaDropsPartitions(t *testing.T) {
 		}
 	})
 }
+
+// WrongStore is part of the RemoteLog interface.
+func (idleRemote) WrongStore() bool { return false }

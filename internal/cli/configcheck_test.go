@@ -45,6 +45,11 @@ func TestConfigCheck(t *testing.T) {
 	if strings.Contains(out, "hush") {
 		t.Error("a secret is shown")
 	}
+	write(checked + "remote.log.storage.system.enable=true\nrsm.config.storage.s3.bucket.name=tier\n" +
+		"rsm.config.storage.s3.endpoint.url=http://127.0.0.1\nrsm.config.storage.s3.storage.class=GLACIER\n")
+	if code, _, errs := run("config", "check", file); code != 1 || !strings.Contains(errs, "storage class GLACIER") {
+		t.Errorf("exit %d: %s", code, errs)
+	}
 	write(checked + "num.partitions=0\nlog.cleanup.policy=COMPACT\n")
 	if code, _, errs := run("config", "check", file); code != 1 ||
 		!strings.Contains(errs, "line 9: num.partitions=0: want an integer of at least 1") {

@@ -35,7 +35,7 @@
 //     operation is never tried again (ErrIO).
 //  8. With tiered storage, LogStart <= Start. Local retention passes a segment only
 //     below RemoteEnd, once the log can durably begin after it; the epochs from
-//     LogStart on stay (tiered.go).
+//     LogStart on stay (tiered.go). Prepend lowers Start again, one durable segment at a time.
 //
 // # Files
 //

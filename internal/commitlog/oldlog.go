@@ -18,6 +18,10 @@ const oldLogDir = "before-rebuild"
 // subdirectory until RemoveOldLog. If a rebuild restarts, the original log stays there
 // and the partial copy is deleted.
 func (l *Log) SetAsideAndStartAt(off model.Offset) error {
+	return l.rebuildAt(off, "replica missed tombstones or transaction markers; rebuilding it from the leader")
+}
+
+func (l *Log) rebuildAt(off model.Offset, why string) error {
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
 	l.mu.Lock()
@@ -25,8 +29,7 @@ func (l *Log) SetAsideAndStartAt(off model.Offset) error {
 	if err := l.writable(); err != nil {
 		return err
 	}
-	l.o.Log.Warn("replica missed tombstones or transaction markers; rebuilding it from the leader",
-		"dir", l.Dir(), "end", l.End(), "oldLog", l.file(oldLogDir))
+	l.o.Log.Warn(why, "dir", l.Dir(), "end", l.End(), "oldLog", l.file(oldLogDir))
 	return l.fail(l.restartAt(off, l.setAside))
 }
 

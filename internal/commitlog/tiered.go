@@ -20,6 +20,7 @@ type TierConfig struct {
 	// startup may predate the config. The caller ends that with DropRemoteRange.
 	Possible     bool
 	CopyDisabled bool // remote.log.copy.disable
+	Disabling    bool // the objects are about to be deleted, so they replace no local segment
 
 	LocalRetention      time.Duration // local.retention.ms; negative is unlimited
 	LocalRetentionBytes int64         // local.retention.bytes; negative is unlimited
@@ -186,7 +187,7 @@ func (l *Log) syncSnapshot(off model.Offset) error {
 // applyLocalRetention deletes segments that have a remote copy and exceed a local limit. It closes
 // an active segment that exceeds one, so that it can be uploaded. The caller holds layoutMu and mu.
 func (l *Log) applyLocalRetention(tier TierConfig, now time.Time, hw model.Offset) (int, error) {
-	if !tier.Enabled {
+	if !tier.Enabled || tier.Disabling {
 		return 0, nil
 	}
 	// Remote records are found by their epoch, which the old message formats lack.

@@ -362,3 +362,20 @@ func TestOpenClosed(t *testing.T) {
 	_, err = l.OpenClosed(20, 40, rebuildNone)
 	wantErr(t, err, ErrCorrupt)
 }
+
+func TestFutureTimestampDoesNotKeepUploadedSegments(t *testing.T) {
+	m := newMem(t)
+	o := tieredOptions(m)
+	o.Config.Tier.LocalRetention, o.Config.Tier.LocalRetentionBytes = time.Second, -1
+	l := open(t, o)
+	_, err := l.Append(batch(0, 1, 10, 1<<50, 1))
+	must(t, errors.Join(err, l.Roll()))
+	for _, step := range []struct {
+		written int64
+		start   model.Offset
+	}{{999_500, 0}, {900_000, 10}} {
+		must(t, m.SetModTime(segmentName(testDir, 0, logSuffix), time.UnixMilli(step.written)))
+		offload(t, l, 10)
+		wantStarts(t, l, 0, step.start)
+	}
+}

@@ -136,6 +136,8 @@ func (c *Config) tiered(v values, ignore []string) error {
 			BackoffMax:      v.millis("remote.log.manager.task.retry.backoff.max.ms"),
 			ChunkCacheBytes: v.int64(rsm + "fetch.chunk.cache.size"),
 			PrefetchBytes:   v.int64(rsm + "fetch.chunk.cache.prefetch.max.size"),
+			AuditInterval:   v.millis("tidemark.remote.storage.audit.interval.ms"),
+			DeleteDelay:     v.millis("tidemark.remote.storage.delete.delay.ms"),
 			Limits:          tieredLimits(v),
 		},
 		Partitions: int32(v.int64(metadataTopic + "num.partitions")), Replicas: int16(v.int64(metadataTopic + "replication.factor")),

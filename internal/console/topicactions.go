@@ -107,6 +107,9 @@ func (p *plan) showConfigs(admin *ops.Admin, configs ops.ConfigPlan) {
 			p.Destructive, p.Warnings = true, append(p.Warnings, "This value of "+change.Name+" can permanently delete records.")
 		}
 	}
+	if configs.Tiering != nil {
+		p.Destructive, p.Warnings = true, append(p.Warnings, configs.Tiering.Sentences()...)
+	}
 	p.onApply("Changed "+what, func(ctx context.Context) error { return admin.AlterConfigs(ctx, configs) })
 }
 

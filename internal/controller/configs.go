@@ -189,6 +189,7 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 	if res := checkStateConfigs(r, old, now); res.Failed() {
 		return res
 	}
+	copyBack := takeCopyBack(r, old, now)
 	if now, res = c.normalizeValues(r, now, old); res.Failed() {
 		return res
 	}
@@ -202,6 +203,9 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 		if res := c.checkTiering(t.img, old, now); res.Failed() {
 			return res
 		}
+		if res := c.planDisabling(t, r.Name, old, now, copyBack); res.Failed() {
+			return res
+		}
 	}
 	if res := checkRecoveryConfigs(r, old, now); res.Failed() {
 		return res
@@ -213,6 +217,7 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 	if res := c.admitIntent(t, r, old, now); res.Failed() {
 		return res
 	}
+	overrideDisabling(t, r, now)
 	if storedRelax {
 		t.emit(configRecord(r, metadata.RelaxRacksConfig, nil))
 	}

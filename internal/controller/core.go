@@ -222,6 +222,8 @@ func (c *Core) dispatch(t *step, req any) (any, error) {
 		return c.decideRecoverTopic(t, r), nil
 	case *AlterMirror:
 		return c.decideAlterMirror(t, r), nil
+	case *TierReport:
+		return c.decideTierReport(t, r), nil
 	case *MirrorReports:
 		return c.decideMirrorReports(t, r), nil
 	case *CreateACLs:

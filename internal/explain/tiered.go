@@ -48,6 +48,16 @@ var tierCauses = map[string]tierCause{
 		"remote.log.storage.system.enable=true, or unregister it if it is gone.", false},
 	"metadata": {metadata.RemoteLogMetadataTopic + " is unavailable", "Start the brokers of that topic. If it does not exist, check " +
 		"rlmm.config.remote.log.metadata.topic.replication.factor and the brokers' ACLs.", false},
+	"archived": {"an object is archived, or would be", "Restore the objects to a storage class that allows immediate reads. " +
+		"Check rsm.config.storage.s3.storage.class and the bucket's lifecycle rules.", true},
+	"agreement": {"no majority of the brokers uses that location", "Give every broker the same bucket, mount and " +
+		"rsm.config.key.prefix, and the permission to write there.", false},
+	"second-writer": {"a clone of this cluster writes there too", "Stop the cluster that runs on a copy of the disks, or give it a " +
+		"copy of the bucket. Then run tidemark tiered verify with --bootstrap-server.", true},
+	"conflict": {"two histories have the same leader epochs", "This follows a restore from a copy of the disks. Compare the segments " +
+		"named below with tidemark logdump, and move the objects of the unwanted one out of the bucket.", true},
+	"disk-space": {"the records do not fit on the disk", "Add space, or delete old records with tidemark topics alter " +
+		"--delete-records-before. To move replicas, first cancel with remote.storage.enable=true.", true},
 	"ownership": {"the store belongs to another cluster, or lacks this cluster's segments", "Restore the bucket and " +
 		"rsm.config.key.prefix that this cluster used, or give a new cluster its own. If another cluster has recovered this one's " +
 		"topics, stop this one. Only a new cluster that replaces a lost one should run tidemark tiered recover.", true},
@@ -74,7 +84,13 @@ func tierCode(f report.TierFault) Code { // flat switch
 	switch {
 	case f.Cause == "orphaned":
 		return CodeTierOrphans
-	case f.Cause == "ownership":
+	case f.Operation == report.TierCopyBack:
+		return CodeTierDisabling
+	case f.Cause == "second-writer":
+		return CodeTierSecondWriter
+	case f.Cause == "conflict":
+		return CodeTierConflict
+	case f.Cause == "ownership" || f.Cause == "agreement":
 		return CodeTierForeign
 	case f.Cause == "not-found" || f.Cause == "corrupt" || f.Cause == "hole":
 		return CodeTierObjectLost
@@ -137,12 +153,37 @@ func checkTieredStorage(q *inquiry) {
 		if g.code == CodeTierUnavailable && slices.ContainsFunc(groups, func(o *tierGroup) bool { return o != g && o.cause == g.cause }) {
 			continue
 		}
-		if g.code == CodeTierObjectLost && slices.ContainsFunc(groups, func(o *tierGroup) bool { return o.code == CodeTierForeign }) {
+		if g.code == CodeTierObjectLost && slices.ContainsFunc(groups, g.onForeignBrokers) {
 			continue // the objects are missing because the location is wrong
 		}
 		q.add(q.tierFinding(g), nil)
 	}
 	checkDivergedTier(q)
+	checkDisablingTier(q)
+}
+
+// onForeignBrokers reports whether o shows that every broker of g uses the wrong location.
+func (g *tierGroup) onForeignBrokers(o *tierGroup) bool {
+	elsewhere := func(id model.BrokerID) bool { return !slices.Contains(o.brokers, id) }
+	return o.code == CodeTierForeign && !slices.ContainsFunc(g.brokers, elsewhere)
+}
+
+// checkDisablingTier is a note, because a copy that fails has its own finding.
+func checkDisablingTier(q *inquiry) {
+	for _, name := range q.Image.DisablingTopics() {
+		d, _ := q.Image.TierDisabling(name)
+		t := q.Image.Topics.ByName[name]
+		inScope := q.scope.Topic == "" || q.scope.Topic == name
+		if t == nil || !inScope || len(d.Awaited(t)) == 0 {
+			continue
+		}
+		q.add(draft{Code: CodeTierDisabling, Severity: Note, Culprit: named(OfTopic, name),
+			Sentence: fmt.Sprintf("Disabling tiered storage for topic %s waits for %s to copy records from the store", name,
+				nodeList("broker", d.Awaited(t))),
+			Evidence: map[string]any{"brokers": d.Awaited(t)},
+			Advice:   "Their replicas must be online. To give up the records instead, add --force to the command that shows the progress:",
+			Command:  "tidemark tiered disable " + legible.ShellWord(name) + " --wait"}, nil)
+	}
 }
 
 func (q *inquiry) tierFinding(g *tierGroup) draft {
@@ -167,6 +208,12 @@ func (q *inquiry) tierFinding(g *tierGroup) draft {
 	case CodeTierForeign:
 		f.Sentence = fmt.Sprintf("Nothing is uploaded to %s or deleted from it by %s, because %s", g.store, brokers, cause.text)
 		q.addTimeUntilFull(&f)
+	case CodeTierSecondWriter:
+		f.Severity, f.Sentence = Critical, fmt.Sprintf("Nothing is deleted from %s by %s, because %s", g.store, brokers, cause.text)
+	case CodeTierConflict:
+		f.Severity, f.Sentence = Critical, fmt.Sprintf("Segments of %s in %s cannot be used because %s", subject, g.store, cause.text)
+	case CodeTierDisabling:
+		f.Sentence = fmt.Sprintf("Records of %s cannot be copied back from %s to %s because %s", subject, g.store, brokers, cause.text)
 	case CodeTierOrphans:
 		f.Severity, f.Sentence = Note, fmt.Sprintf("Segments of an unknown topic are kept in %s because %s", g.store, cause.text)
 	case CodeTierReadsFailing:

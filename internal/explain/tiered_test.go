@@ -36,6 +36,11 @@ func TestTieredStorage(t *testing.T) {
 			"TIER_METADATA_UNAVAILABLE topic __remote_log_metadata warning",
 			"brokers 1 and 2"},
 		{"marker", fault(report.TierCheck, "ownership", time.Minute, hours), "TIER_FOREIGN_STORE store s3://b warning", "tiered recover"},
+		{"archive", fault(report.TierRead, "archived", 0, hours), "TIER_READS_FAILING store s3://b critical", "is archived"},
+		{"disagreement", fault(report.TierCheck, "agreement", time.Minute, hours), "TIER_FOREIGN_STORE store s3://b warning", "majority"},
+		{"clone", fault(report.TierCheck, "second-writer", 0, hours), "TIER_SECOND_WRITER store s3://b critical", "a clone"},
+		{"conflict", fault(report.TierCheck, "conflict", 0, hours), "TIER_HISTORY_CONFLICT store s3://b critical", "two histories"},
+		{"copy back", fault(report.TierCopyBack, "disk-space", 0, hours), "TIER_DISABLING store s3://b warning", "do not fit"},
 		{"orphans", fault(report.TierDelete, "orphaned", time.Hour, hours), "TIER_ORPHANED_SEGMENTS store s3://b note", "unknown topic"},
 		{"unclean election", func(e *Evidence) {
 			e.Nodes[1].Tier = &report.Tier{Store: "s3://b", Diverged: []report.TierDiverged{{Topic: "t", Start: 5, End: 9}}}

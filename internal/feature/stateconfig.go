@@ -88,6 +88,8 @@ var stateConfigs = []StateConfig{
 	{Resource: onTopic, Name: mirror.TopicConfig, Journaled: true, Hint: mirrorHint},
 	{Resource: onTopic, Name: mirror.PartitionConfigPrefix, Hint: mirrorHint}, // a failover would fill the journal
 
+	{Resource: onBrokers, Name: metadata.StoreIDConfig, Journaled: true, Legacy: Ignore},
+	{Resource: onTopic, Name: metadata.TierDisablingConfig, ClientWrites: true, Journaled: true, Legacy: Ignore},
 	{Resource: onTopic, Name: metadata.RecoveryConfig, Journaled: true,
 		Hint: "To finish the topic's recovery from tiered storage, run tidemark tiered recover again."},
 }

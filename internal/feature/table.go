@@ -17,6 +17,7 @@ var Capabilities = []*Capability{
 	Mirrors,
 	TieredStorage,
 	MinRacks,
+	TierDisabling,
 }
 
 // Coordinators are transactions and KIP-848 groups. Releases up to 0.2 list both levels without implementing them,
@@ -98,6 +99,17 @@ var TieredStorage = &Capability{
 	KafkaNeeds:    "a storage plug-in",
 	InKafka:       true,
 	Admits:        AdmitWhileMixed,
+}
+
+// TierDisabling is the disabling of tiered storage in phases. Nodes that list it also record the store's ID, which others ignore.
+var TierDisabling = &Capability{
+	Name:      "tidemark.tiered.phases",
+	Title:     "phased disabling of tiered storage",
+	Since:     "0.5",
+	InUse:     func(img *metadata.Image) (string, bool) { return firstOf("topic", img.DisablingTopics()) },
+	Disable:   "wait until `tidemark tiered disable TOPIC --wait` has finished",
+	Otherwise: "drop the records that it has not yet copied from the store",
+	Page:      "tiered-storage.md#disable-tiered-storage",
 }
 
 // MinRacks is min.insync.racks above 1.

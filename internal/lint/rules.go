@@ -54,7 +54,7 @@ var sameLayer = map[string][]string{
 	"effect":   {"metadata"},
 	"feature":  {"health", "metadata", "mirror", "placement"},
 	"producer": {}, "recovery": {"metadata"}, "placement": {"metadata", "health"}, "replica": {"health", "pipeline"},
-	"controller": {"feature", "health", "metadata", "placement", "recovery", "quota", "acl", "mirror"}, "acl": {"metadata"},
+	"controller": {"feature", "health", "metadata", "placement", "recovery", "quota", "acl", "mirror", "tier"}, "acl": {"metadata"},
 	"group": {"metadata", "mirror", "share/sharestate", "share/shareconfig"}, "share/shareconfig": {"metadata"},
 	"share/sharecoord": {"purgatory", "partition", "corehost"}, "api/sharestate": {"api"},
 	"share": {"share/sharestate", "share/shareconfig"}, "share/sharefetch": {"purgatory", "partition"}, "api/share": {"api"},

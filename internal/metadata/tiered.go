@@ -17,12 +17,17 @@ const RemoteLogMetadataTopic = model.RemoteLogMetadataTopic
 // MayBeTiered is false for the topics on which remote.storage.enable has no effect.
 func MayBeTiered(topic string) bool { return !model.HoldsClusterState(topic) }
 
-// IsTiered reports whether a topic has remote.storage.enable=true.
+// IsTiered reports whether a topic has remote.storage.enable=true, or still depends on the store while that is being disabled.
 func (img *Image) IsTiered(topic string) bool {
+	_, disabling := img.TierDisabling(topic)
+	return disabling || img.enablesTiering(topic)
+}
+
+func (img *Image) enablesTiering(topic string) bool {
 	return strings.EqualFold(strings.TrimSpace(img.TopicConfig(topic)["remote.storage.enable"]), "true") && MayBeTiered(topic)
 }
 
-// TieredTopics lists the topics with remote.storage.enable=true, sorted.
+// TieredTopics lists the topics for which IsTiered holds, sorted.
 func (img *Image) TieredTopics() (names []string) {
 	for r := range img.Configs {
 		if r.Type == TopicResource && img.IsTiered(r.Name) {

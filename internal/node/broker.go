@@ -278,6 +278,9 @@ func (b *brokers) register(id identity, o Options) {
 	settings := configs.Options{Self: c.NodeID, View: b.broker, Static: staticSettings{c, b.guards.certs},
 		Defaults: controller.Defaults{Node: c.NodeID, Static: c.Topics.Defaults}, Loggers: o.Loggers, Cordons: b.broker,
 		RequestLog: o.requestLog, Caveat: c.Caveat}
+	if b.tiering != nil {
+		settings.TierState = b.tiering.TopicState
+	}
 	configs.RegisterDescribeConfigs(b.handlers, settings)
 	cluster.RegisterDescribeTopicPartitions(b.handlers, b.broker.ClientView())
 	data.RegisterAlterReplicaLogDirs(b.handlers, b.broker)

@@ -43,6 +43,9 @@ func (b *brokers) openTiering(o Options, id identity) (partition.RemoteLog, erro
 			created, err := controller.CreateTopics(ctx, []peer.NewTopic{b.remoteLogMetadataTopic()}, 10*time.Second)
 			return b.explainCreation(created.Topics[tier.MetadataTopic], err)
 		},
+		Report: func(ctx context.Context, r tier.Report) error {
+			return controller.ReportTier(ctx, b.cfg.NodeID, b.lifecycle.Epoch(), r)
+		},
 		NewID: RandomUUID, TrustedNow: o.clock.Now, Log: log,
 	})
 	b.budget.RemoteCache.Observe(func() budget.Stats { return budget.Stats{Held: b.tiering.CacheBytes()} })

@@ -43,17 +43,22 @@ type S3 struct {
 	versions  versionWatch
 }
 
-// Validate checks the bucket's name, the storage class and the endpoint, without reading a file or the environment.
+// Validate checks the bucket's name and the endpoint, without reading a file or the environment.
 func (c S3Config) Validate() error {
 	if err := s3utils.CheckValidBucketName(c.Bucket); err != nil {
 		return fmt.Errorf("invalid bucket name %q: %w", c.Bucket, err)
 	}
+	_, _, err := parseEndpoint(c.Endpoint)
+	return err
+}
+
+// CheckStorageClass rejects the archive classes. A store with one still opens, but accepts no writes.
+func (c S3Config) CheckStorageClass() error {
 	if class := strings.ToUpper(c.StorageClass); class == "GLACIER" || class == "DEEP_ARCHIVE" {
 		return fmt.Errorf("objects in the storage class %s cannot be read until they are restored; use one that allows immediate "+
 			"reads, such as STANDARD_IA or GLACIER_IR", class)
 	}
-	_, _, err := parseEndpoint(c.Endpoint)
-	return err
+	return nil
 }
 
 // NewS3 validates cfg. It sends no request.
@@ -170,6 +175,9 @@ func (e contentError) Unwrap() error { return e.error }
 
 // Put sends one request, which leaves no incomplete multipart upload behind.
 func (s *S3) Put(ctx context.Context, key string, body Body) error {
+	if err := s.cfg.CheckStorageClass(); err != nil {
+		return &Error{Archived, "write", Locate(s, key), err}
+	}
 	sum, err := body.sum()
 	if err != nil {
 		return &Error{Other, "write", Locate(s, key), err}

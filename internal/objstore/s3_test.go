@@ -112,3 +112,13 @@ func TestCredentialsOutlastAFailedEarlyRefresh(t *testing.T) {
 		}
 	})
 }
+
+func TestArchiveClassesAreRejected(t *testing.T) {
+	for class, valid := range map[string]bool{"": true, "GLACIER_IR": true, "GLACIER": false, "deep_archive": false} {
+		s := scripted(t, "http://127.0.0.1", func(*http.Request, *httptest.ResponseRecorder) {})
+		s.cfg.StorageClass = class
+		if err := s.Put(t.Context(), "k", Bytes(nil)); (err == nil) != valid {
+			t.Errorf("%q: %v", class, err)
+		}
+	}
+}

@@ -23,6 +23,8 @@ type ConfigPlan struct {
 	Resource ConfigResource `json:"resource"`
 	Changes  []ConfigChange `json:"changes"`
 	Warnings []string       `json:"warnings,omitempty"`
+	// Tiering is set if the changes disable tiered storage.
+	Tiering *TieringLoss `json:"tiering,omitempty"`
 
 	values map[string]*string // not redacted
 }
@@ -66,6 +68,7 @@ func (a *Admin) PlanConfigs(ctx context.Context, r ConfigResource, values map[st
 		c := ConfigChange{Name: name, Old: old.Value, New: values[name], Unset: values[name] == nil,
 			Sensitive: old.Sensitive || secretName.MatchString(name)}
 		switch {
+		case name == metadata.TierDisablingConfig: // DescribeConfigs omits it
 		case c.Unset && old.Override:
 			c.New = old.inherited
 		case c.Unset:
@@ -81,7 +84,11 @@ func (a *Admin) PlanConfigs(ctx context.Context, r ConfigResource, values map[st
 		}
 		plan.Changes = append(plan.Changes, c)
 	}
-	return plan, a.alterConfigs(ctx, plan, true)
+	if err := a.alterConfigs(ctx, plan, true); err != nil {
+		return plan, err
+	}
+	plan.Tiering = a.PlanTieringLoss(ctx, r, values)
+	return plan, nil
 }
 
 // deletesRecords reports whether a config change can delete records. An unknown value counts as a risk.

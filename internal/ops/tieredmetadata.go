@@ -64,6 +64,19 @@ func (a *Admin) knownSegments(ctx context.Context, t *inventory.Topic) (segmentS
 }
 
 func (a *Admin) readSegmentRecords(ctx context.Context, t *inventory.Topic, partitions int32, visit func(tier.Record)) error {
+	var covering []int32
+	for _, p := range t.Partitions {
+		covering = append(covering, p.ID().MetadataPartition(partitions))
+	}
+	return a.readRemoteLogMetadata(ctx, covering, func(r tier.Record) {
+		if r.Partition.TopicID == t.ID {
+			visit(r)
+		}
+	})
+}
+
+// readRemoteLogMetadata reads partitions of tier.MetadataTopic up to their current ends.
+func (a *Admin) readRemoteLogMetadata(ctx context.Context, partitions []int32, visit func(tier.Record)) error {
 	var start, end kadm.ListedOffsets
 	if err := Retry(ctx, func() (err error) {
 		if start, err = a.adm.ListStartOffsets(ctx, tier.MetadataTopic); err == nil {
@@ -74,8 +87,7 @@ func (a *Admin) readSegmentRecords(ctx context.Context, t *inventory.Topic, part
 		return err
 	}
 	from, until := map[int32]kgo.Offset{}, map[int32]int64{}
-	for _, p := range t.Partitions {
-		i := p.ID().MetadataPartition(partitions)
+	for _, i := range partitions {
 		if first, last := start[tier.MetadataTopic][i].Offset, end[tier.MetadataTopic][i].Offset; first < last {
 			from[i], until[i] = kgo.NewOffset().At(first), last
 		}
@@ -95,7 +107,7 @@ func (a *Admin) readSegmentRecords(ctx context.Context, t *inventory.Topic, part
 			return err
 		}
 		for r := range fetches.RecordsAll() {
-			if decoded, err := tier.Decode(r.Value); err == nil && decoded.Partition.TopicID == t.ID {
+			if decoded, err := tier.Decode(r.Value); err == nil {
 				visit(decoded)
 			}
 			if r.Offset+1 >= until[r.Partition] {

@@ -42,6 +42,10 @@ func (p *Partition) StartFromRemote(epoch model.LeaderEpoch, leaderStart model.O
 	if !p.settings.Load().Tier.Enabled || s.End <= p.log.End() {
 		return p.remoteError(fmt.Errorf("the segment ends at offset %d, the log at %d, or the topic is not tiered", s.End, p.log.End()))
 	}
+	if p.settings.Load().Tier.Disabling { // this broker may have reported that it no longer needs the store
+		return p.remoteError(errors.New("tiered storage is being disabled; wait until the leader has copied its records back, " +
+			"or cancel with remote.storage.enable=true"))
+	}
 	if err := p.log.StartFromRemote(leaderStart, s); err != nil {
 		return p.writeFailed(err)
 	}

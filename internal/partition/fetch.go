@@ -101,6 +101,7 @@ func (p *Partition) read(f *Fetch, res *Fetched) error {
 		res.Withheld = true
 		return nil
 	}
+	wasRemote := p.log.IsRemote(f.readFrom()) // a copy back can lower the local start right after the read
 	res.Slice, res.Aborted, err = p.readLog(f, limit)
 	if res.paced { // not in Sent: the next partition of this response must see it
 		p.pacer.Record(res.Slice.Len())
@@ -111,7 +112,7 @@ func (p *Partition) read(f *Fetch, res *Fetched) error {
 	switch {
 	case errors.Is(err, commitlog.ErrUnverified): // no records until Verified wakes the consumer
 		return nil
-	case errors.Is(err, commitlog.ErrOffsetOutOfRange) && p.log.IsRemote(f.readFrom()):
+	case errors.Is(err, commitlog.ErrOffsetOutOfRange) && (wasRemote || p.log.IsRemote(f.readFrom())):
 		if res.Remote = f.Replica < 0; res.Remote {
 			return nil
 		}

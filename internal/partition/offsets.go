@@ -55,6 +55,7 @@ func (p *Partition) ListOffset(q Lookup) (Found, error) {
 	}
 	var at Found
 	var ok bool
+	localStart := p.log.Start()
 	switch q.Timestamp { // flat switch
 	case Earliest:
 		return p.withEpoch(p.log.LogStart()), nil
@@ -78,7 +79,7 @@ func (p *Partition) ListOffset(q Lookup) (Found, error) {
 	if err != nil {
 		return none, p.writeFailed(err)
 	}
-	switch at, ok, err = p.searchRemote(q, at, ok); {
+	switch at, ok, err = p.searchRemote(q, localStart, at, ok); {
 	case err != nil:
 		return none, err
 	case ok && at.Offset < limit:

@@ -25,6 +25,8 @@ var (
 type RemoteLog interface {
 	// Changed requests another look at p.Tier. It must not block or call a method of p that changes it.
 	Changed(p *Partition)
+	// WrongStore reports whether the broker's location has stopped being the cluster's store. It blocks for at most a second.
+	WrongStore() bool
 	Read(ctx context.Context, p *Partition, r RemoteRead) (RemoteRecords, error)
 	// OffsetForTimestamp finds the first record that matches q.
 	OffsetForTimestamp(ctx context.Context, p *Partition, q RemoteSearch) (f Found, ok bool, err error)
@@ -84,6 +86,7 @@ type TierSettings struct {
 	Enabled         bool // remote.storage.enable
 	CopyDisabled    bool // remote.log.copy.disable
 	DeleteOnDisable bool // remote.log.delete.on.disable
+	Disabling       bool // the replica copies its remote range back; Enabled and CopyDisabled are set meanwhile
 	FastFollower    bool // follower.fetch.last.tiered.offset.enable
 
 	Retention      time.Duration // retention.ms

@@ -101,9 +101,9 @@ func (p *Partition) SearchesRemote(timestamp int64) bool {
 }
 
 // searchRemote completes a search of the local log. It runs second, so that it covers the segments
-// that local retention deleted meanwhile.
-func (p *Partition) searchRemote(q Lookup, local Found, found bool) (Found, bool, error) {
-	to, from := p.log.Start(), p.log.LogStart()
+// that local retention deleted meanwhile. searched is the earlier local start, for those that were copied back.
+func (p *Partition) searchRemote(q Lookup, searched model.Offset, local Found, found bool) (Found, bool, error) {
+	to, from := max(searched, p.log.Start()), p.log.LogStart()
 	if from >= to {
 		return local, found, nil
 	}

@@ -15,6 +15,10 @@ func (p *Partition) ExpireProducers(now time.Time, ttl time.Duration) int {
 // ApplyRetention deletes segments that retention.ms and retention.bytes allow
 // to delete, never above the high watermark (KAFKA-5634). Call Perform afterwards.
 func (p *Partition) ApplyRetention(now time.Time) (deleted int, err error) {
+	if p.remote != nil && p.log.RemoteEnd() > p.log.Start() && p.remote.WrongStore() {
+		p.log.SetRemoteEnd(p.log.Lineage(), p.log.Start()) // a mount can change long after a segment was confirmed
+		p.remote.Changed(p)
+	}
 	// A segment that is not prepared stays, and the next check tries again.
 	unprepared := p.log.PrepareLocalRetention(p.producersAt)
 	prepared := p.HighWatermark()

@@ -320,3 +320,6 @@ func TestLostEpochsAreRestoredFromTheStore(t *testing.T) {
 		t.Errorf("got %+v", v)
 	}
 }
+
+// WrongStore is part of the RemoteLog interface.
+func (*fakeRemote) WrongStore() bool { return false }

@@ -142,6 +142,8 @@ func (p *Partition) DropRemoteRange() error {
 	}
 	p.appendMu.Lock()
 	defer p.appendMu.Unlock()
+	p.logger.Warn("tiered storage is disabled; this replica loses the offsets that it had only in the store",
+		"partition", p.tp.String(), "from", int64(p.log.LogStart()), "to", int64(p.log.Start()-1))
 	if err := p.log.DropRemoteRange(); err != nil {
 		return p.writeFailed(err)
 	}

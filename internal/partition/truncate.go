@@ -137,6 +137,8 @@ func (p *Partition) truncateFully(off model.Offset, why replica.Reason) error {
 	restart := p.log.TruncateFullyAndStartAt
 	if why == replica.ReasonMissedTombstones {
 		restart = p.log.SetAsideAndStartAt
+	} else if why == replica.ReasonUntiered {
+		restart = p.log.SetAsideUntiered
 	}
 	if err := restart(off); err != nil { // epochs go with it (KAFKA-9491)
 		return p.writeFailed(err)

@@ -53,6 +53,9 @@ const (
 	// ReasonTieredStart: the follower starts at the end of a remote segment
 	// instead of copying the records before it.
 	ReasonTieredStart Reason = "tiered-start"
+	// ReasonUntiered: tiering was disabled before the follower had copied its
+	// remote range, so it copies the whole log from the leader.
+	ReasonUntiered Reason = "tiering-disabled"
 	// ReasonMissedTombstones: the leader has purged tombstones or transaction markers that
 	// the follower never received, so the follower copies the whole log again.
 	ReasonMissedTombstones Reason = "missed-tombstones"

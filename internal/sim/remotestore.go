@@ -247,3 +247,6 @@ func (r *remoteLog) State(_ context.Context, _ *partition.Partition, e model.Lea
 
 // Producers fails, because no simulated fault may lose a start snapshot.
 func (*remoteLog) Producers(partition.RemoteRange) ([]byte, error) { return nil, errors.ErrUnsupported }
+
+// WrongStore is part of the RemoteLog interface.
+func (*remoteLog) WrongStore() bool { return false }

@@ -95,7 +95,7 @@ func (b *broker) deleteNext(of part, r *remoteLog, plan tier.Plan, busy *bool) {
 func (b *broker) sweep() {
 	for _, of := range b.w.store.order {
 		if remote := b.w.store.of(of); b.w.check.deletedIDs[of.topic] && b.img != nil && b.img.Topics.ByID[of.topic] == nil {
-			b.deleteNext(of, nil, remote.index.Purge(b.time().UnixMilli()), new(bool))
+			b.deleteNext(of, nil, remote.index.Purge(b.time().UnixMilli(), 0), new(bool))
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (c *checker) objectsAreDeleted(of part) {
 			c.w.fail("NoObjectLeaks: %s: the metadata lacks an object", of)
 		}
 	}
-	plan, needed := func() tier.Plan { return remote.index.Purge(now) }, func(tier.Segment) bool { return false }
+	plan, needed := func() tier.Plan { return remote.index.Purge(now, 0) }, func(tier.Segment) bool { return false }
 	if !c.deletedIDs[of.topic] {
 		h, v := c.leaderOf(of)
 		if h == nil {

@@ -64,6 +64,7 @@ func tierReport(s *remotelog.Status) *report.Tier {
 		}
 	}
 	add(report.TierCheck, "", 0, s.StoreFailure)
+	add(report.TierCheck, "", 0, s.SecondWriter)
 	add(report.TierMetadata, "", 0, s.MetadataFailure)
 	add(report.TierDelete, "", 0, s.CleanupFailure)
 	for _, o := range s.Orphans {
@@ -76,6 +77,8 @@ func tierReport(s *remotelog.Status) *report.Tier {
 		out.LagBytes += p.LagBytes
 		add(report.TierUpload, p.Topic, p.Index, p.Upload)
 		add(report.TierRead, p.Topic, p.Index, p.Read)
+		add(report.TierCheck, p.Topic, p.Index, p.Check)
+		add(report.TierCopyBack, p.Topic, p.Index, p.CopyBack)
 		add(report.TierDelete, p.Topic, p.Index, p.Expiry)
 		if f := p.EndedRead; f != nil && time.Since(f.Last) < report.TierEndedFor && len(out.Ended) < report.MaxTierFaults {
 			out.Ended = append(out.Ended, tierFault(report.TierRead, p.Topic, p.Index, f))

@@ -26,6 +26,8 @@ type Leader struct {
 	RetentionBytes int64         // negative: unlimited
 	Purge          bool          // tiering is disabled with remote.log.delete.on.disable
 
+	DeleteDelay time.Duration // how long the objects of a segment in state DeleteStarted stay
+
 	Uploading  model.UUID // the attempt in progress
 	Searched   bool       // the store has been searched for manifests that the metadata lacks
 	Unreadable Unreadable
@@ -57,7 +59,7 @@ func (x *Index) Expire(l Leader) Plan {
 	}
 	floor := min(l.ISRLogStart, l.Start)
 	floorEpoch := lineage.EpochAt(floor)
-	plan.collect(x, l.Now, func(s *Segment) bool {
+	plan.collect(x, l.Now, l.DeleteDelay, func(s *Segment) bool {
 		switch {
 		case s.ID == l.Uploading, s.LastEpoch() > l.Epoch: // the latter is a successor's
 			return false
@@ -96,13 +98,13 @@ func (p *Plan) duplicates(s *Segment, lineage Lineage, from model.Offset) bool {
 }
 
 // Purge plans the deletion of every segment, for a topic that has been deleted. now is in ms.
-func (x *Index) Purge(now int64) Plan {
+func (x *Index) Purge(now int64, delay time.Duration) Plan {
 	plan := Plan{Wait: Never}
-	plan.collect(x, now, func(*Segment) bool { return true })
+	plan.collect(x, now, delay, func(*Segment) bool { return true })
 	return plan
 }
 
-func (p *Plan) collect(x *Index, now int64, obsolete func(*Segment) bool) {
+func (p *Plan) collect(x *Index, now int64, delay time.Duration, obsolete func(*Segment) bool) {
 	all := x.all()
 	for i := range all {
 		s := &all[i]
@@ -113,6 +115,8 @@ func (p *Plan) collect(x *Index, now int64, obsolete func(*Segment) bool) {
 			}
 		case !s.WasFinished && now < settled:
 			p.Wait = min(p.Wait, settled-now)
+		case delay > 0 && now < later(s.EventTime, delay):
+			p.Wait = min(p.Wait, later(s.EventTime, delay)-now)
 		case len(p.Finish) < MaxDeletions:
 			p.Finish = append(p.Finish, *s)
 		}

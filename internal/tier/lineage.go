@@ -22,6 +22,7 @@ type Lineage struct {
 	log    Log
 	epochs []Epoch
 	avoid  Unreadable
+	only   func(*Segment) bool // nil accepts every segment
 }
 
 // Lineage relates the index to a log.
@@ -64,6 +65,26 @@ func (l Lineage) Avoiding(u Unreadable) Lineage {
 	return l
 }
 
+// Only returns the lineage without the segments that usable rejects.
+func (l Lineage) Only(usable func(*Segment) bool) Lineage {
+	l.only = usable
+	return l
+}
+
+// Overlapping returns, for every finished segment that agrees with the log at or after from, the piece that does.
+func (l Lineage) Overlapping(from model.Offset) (pieces []Piece) {
+	if l.x == nil {
+		return nil
+	}
+	for _, s := range l.x.segments[l.x.after(from-l.x.span):] {
+		p := Piece{s, max(from, s.Start), l.AgreedEnd(&s)}
+		if s.State == CopyFinished && p.From < p.To {
+			pieces = append(pieces, p)
+		}
+	}
+	return pieces
+}
+
 // EpochAt returns the leader epoch of an offset in the log, or NoLeaderEpoch.
 func (l Lineage) EpochAt(off model.Offset) model.LeaderEpoch {
 	i := sort.Search(len(l.epochs), func(i int) bool { return l.epochs[i].Start > off })
@@ -95,7 +116,11 @@ func (l Lineage) epochEnd(i int) model.Offset {
 
 // AgreedEnd returns the offset below which s holds the same records as the log; s.Start if it holds none of them.
 // One leader writes all records of an epoch, so two logs that share an epoch at an offset are equal up to there.
+// A restored cluster breaks that rule, so a replica also compares content before it relies on a segment; see Conflicts.
 func (l Lineage) AgreedEnd(s *Segment) model.Offset {
+	if l.only != nil && !l.only(s) {
+		return s.Start
+	}
 	for i := len(s.Epochs) - 1; i >= 0; i-- {
 		j := sort.Search(len(l.epochs), func(j int) bool { return l.epochs[j].Epoch >= s.Epochs[i].Epoch })
 		if j == len(l.epochs) || l.epochs[j].Epoch != s.Epochs[i].Epoch {

@@ -171,10 +171,10 @@ func TestAbandonedUploadWaitsForLateWrites(t *testing.T) {
 	x := index(s)
 	x.Apply(Updated(topicT, s, DeleteStarted, 1, 1000))
 	limit := LateWriteLimit.Milliseconds()
-	if p := x.Purge(1001); len(p.Finish) > 0 || p.Wait != limit-1 {
+	if p := x.Purge(1001, 0); len(p.Finish) > 0 || p.Wait != limit-1 {
 		t.Errorf("too early: %+v", p)
 	}
-	if p := x.Purge(1000 + limit); len(p.Finish) != 1 {
+	if p := x.Purge(1000+limit, 0); len(p.Finish) != 1 {
 		t.Errorf("after the limit: %+v", p)
 	}
 }

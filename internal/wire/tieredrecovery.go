@@ -8,3 +8,9 @@ const (
 	// TagRestoreReplicas is in AlterReplicaLogDirs: a list of tier.Restore, and a tier.RestoreResult.
 	TagRestoreReplicas = 10121
 )
+
+// TagTierReport is in an otherwise empty AlterPartition: a tier.Report as JSON. The response has no tag.
+const TagTierReport = 10125
+
+// TagTierState is in a topic resource of DescribeConfigs. It is empty in the request, and a tier.TopicState as JSON in the response.
+const TagTierState = 10126

@@ -289,7 +289,7 @@ func TestRemoteTransactionsSurviveAMoveAndStoreFaults(t *testing.T) {
 	n.Start()
 
 	// Each kind of object is first corrupt, then cut off, and then throttled.
-	n.Expect("failed to read a remote segment")
+	n.Expect("failed to read a remote segment", "failed to access the remote store", "failed to confirm an uploaded segment")
 	var mu sync.Mutex
 	seen := map[string]int{}
 	s.Inject(func(req *http.Request) s3server.Fault {

@@ -144,7 +144,7 @@ func TestTieredStoragePage(t *testing.T) {
 		}
 		return nil
 	})
-	r.consume(r.end - 1)
+	r.consume(0)
 }
 
 // lostCluster leaves a bucket with a topic whose last uploaded segment ends inside a transaction.

@@ -29,6 +29,7 @@ tidemark() {
 // are stopped, or need SASL, lost records, a second cluster, a Kubernetes pod or Apache Kafka's log.
 var parsedOnly = []string{"dev", "server", "storage adopt", "storage release", "quorum add", "quorum remove", "quorum recover",
 	"lost-found list", "lost-found show", "lost-found export", "tiered list", "tiered verify", "tiered recover", "tiered cancel",
+	"tiered disable",
 	"mirrors create", "mirrors alter", "mirrors describe", "mirrors pause", "mirrors resume", "mirrors delete", "mirrors verify",
 	"mirrors promote", "mirrors failover", "mirrors failback",
 	"tokens add", "tokens delete", "tokens list", "tokens renew", "kubernetes rack", "kubernetes address",

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/setting"
+	"tidemark/internal/tier"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -65,6 +66,8 @@ type Options struct {
 	RequestLog *requestlog.Log
 	// Cordons may be nil: then a change of cordoned.log.dirs is acknowledged before it takes effect.
 	Cordons Cordons
+	// TierState is nil without tiered storage.
+	TierState func(topic string) tier.TopicState
 }
 
 // describeConfigsAPI answers DescribeConfigs (key 32) from the local image and
@@ -138,6 +141,7 @@ func (a *describeConfigsAPI) handle(c *api.Call) {
 		err := denied(c, r.ResourceType, r.ResourceName)
 		if err == nil {
 			entries, err = a.resource(img, r)
+			a.addTierState(&r, &out)
 		}
 		for _, e := range entries {
 			if len(r.ConfigNames) == 0 || slices.Contains(r.ConfigNames, e.name) {

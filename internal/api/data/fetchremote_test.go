@@ -231,3 +231,6 @@ func TestRemoteTimestampSearch(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+// WrongStore is part of the RemoteLog interface.
+func (*fakeStore) WrongStore() bool { return false }

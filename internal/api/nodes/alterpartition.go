@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -15,7 +16,10 @@ import (
 // member's broker (KIP-903); without it the epochs aren't checked.
 func serveAlterPartition(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.Response, error) {
 	req := c.Msg.(*kmsg.AlterPartitionRequest)
-	if field := mirrorReports(req); field != nil {
+	if field := reportField(req, wire.TagTierReport); field != nil {
+		return serveTierReport(ctx, s, req, field)
+	}
+	if field := reportField(req, wire.TagMirrorReports); field != nil {
 		return serveMirrorReports(ctx, s, req, field)
 	}
 	var all []controller.AlterPartition

@@ -8,15 +8,14 @@ import (
 	"tidemark/internal/controller"
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
-	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func mirrorReports(req *kmsg.AlterPartitionRequest) (field []byte) {
+func reportField(req *kmsg.AlterPartitionRequest, wanted uint32) (field []byte) {
 	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == wire.TagMirrorReports {
+		if tag == wanted {
 			field = value
 		}
 	})

@@ -32,5 +32,8 @@ func Configs(ctx context.Context, env command.Env, admin *ops.Admin, plan ops.Co
 		rows = append(rows, []string{c.Name, output.ConfigValue(c.Old, c.Sensitive), value})
 	}
 	p.Print = func(w io.Writer) error { return output.Table(w, []string{"CONFIG", "CURRENT", "NEW"}, rows) }
+	if plan.Tiering != nil {
+		return withTieringLoss(ctx, env, admin, plan, p)
+	}
 	return p
 }

@@ -50,6 +50,9 @@ func (f *Flags) Add(c *cobra.Command, otherwise string) {
 	addProfileFlag(c)
 }
 
+// AddOptional is Add for a command that also works without a cluster, which a default profile must not change.
+func (f *Flags) AddOptional(c *cobra.Command, effect string) { f.addKafka(c, effect) }
+
 func (f *Flags) addKafka(c *cobra.Command, otherwise string) {
 	c.Flags().Var(&f.bootstrap, "bootstrap-server", "comma-separated list of brokers as host:port"+otherwise)
 	c.Flags().StringVar(&f.commandConfig, "command-config", "",

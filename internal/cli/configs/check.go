@@ -73,6 +73,9 @@ func check(env command.Env, f flags.ServerConfig, file string) (CheckResult, err
 	v := CheckResult{File: file, Errors: []string{}, Warnings: []string{}, Settings: []config.Effective{}}
 	c, err := f.Load(env, file)
 	var notes []string
+	if err == nil { // the node would start, for the sake of its other partitions
+		err = c.Tiered.Store.S3.CheckStorageClass()
+	}
 	if err == nil {
 		notes, err = node.CheckCertificates(c)
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cli/change"
+	"tidemark/internal/cli/command"
 	"tidemark/internal/ops"
 )
 
@@ -40,7 +42,7 @@ var configsTool = Tool{name: "kafka-configs", summary: "Show and change dynamic 
 		{"client-defaults", "", "Select the default quotas of client IDs"},
 		{"ip", "ADDRESS", "Select a client address"},
 		{"ip-defaults", "", "Select the default quota of client addresses"},
-		{"force", "", "Accepted for older scripts; this tool never prompts"},
+		{"force", "", "Disable tiered storage without asking on a terminal"},
 	}}
 
 func runConfigs(ctx context.Context, c *call) error {
@@ -74,6 +76,9 @@ func runConfigs(ctx context.Context, c *call) error {
 		case e.isClient():
 			err = alterClient(ctx, admin, entities, changes)
 		default:
+			if err := c.confirmTieringLoss(ctx, admin.PlanTieringLoss(ctx, e.resource(), changes)); err != nil {
+				return err
+			}
 			err = alterConfigs(ctx, admin, e.resource(), changes)
 		}
 		switch {
@@ -85,6 +90,13 @@ func runConfigs(ctx context.Context, c *call) error {
 		}
 		return err
 	})
+}
+
+// confirmTieringLoss uses standard error, so that the output stays that of Kafka's tool.
+func (c *call) confirmTieringLoss(ctx context.Context, loss *ops.TieringLoss) error {
+	change.PrintTieringLoss(c.env.Err, loss)
+	confirmation := change.Flags{Yes: loss == nil || c.has("force") || !command.IsTerminal(c.env.In)}
+	return confirmation.Confirm(ctx, c.env, "Disable tiered storage and delete the topic's objects?")
 }
 
 func (e entity) resource() ops.ConfigResource {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
@@ -24,7 +25,7 @@ import (
 // New returns the tiered command.
 func New(env command.Env) *cobra.Command {
 	c := &cobra.Command{Use: "tiered", Short: "Inspect tiered storage and recover topics from it"}
-	c.AddCommand(newList(env), newVerify(env), newDrill(env), newRecover(env), newCancel(env))
+	c.AddCommand(newList(env), newVerify(env), newDrill(env), newRecover(env), newCancel(env), newDisable(env))
 	return c
 }
 
@@ -77,14 +78,19 @@ func newVerify(env command.Env) *cobra.Command {
 	var topics ops.TieredSelection
 	var format string
 	var parallel int
+	var cluster client.Flags
 	c := &cobra.Command{Use: "verify LOCATION", Short: "Check every segment in a bucket", Args: locationArg,
 		Long: `Download every segment and check its batches and indexes. No cluster is needed.
 The exit code is 1 if a segment is corrupt or offsets are missing.
+
+A bucket alone does not show that its oldest or newest segments were removed.
+To find those too, pass --bootstrap-server.
 
 ` + objstore.LocationHelp,
 		Example: "  tidemark tiered verify /mnt/tier --topic orders"}
 	addTopicFlag(c, &topics)
 	output.Flag(c, &format)
+	cluster.AddOptional(c, "; also check that the bucket has every segment that this cluster lists")
 	c.Flags().IntVar(&parallel, "parallel", 16, "segments to download concurrently")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if parallel < 1 || parallel > 256 {
@@ -111,6 +117,12 @@ The exit code is 1 if a segment is corrupt or offsets are missing.
 			}
 			if n := countDefective(inv); n > 0 {
 				return fmt.Errorf("found corrupt segments or missing offsets in %s", output.Count(n, "partition"))
+			}
+			if segments.Load() == 0 {
+				return fmt.Errorf("%s has no complete segment, so nothing was verified", b)
+			}
+			if err := compareWithCluster(ctx, env, cmd, &cluster, b, topics); err != nil {
+				return err
 			}
 			if format != "json" {
 				_, err = fmt.Fprintf(env.Out, "Verified %s (%s).\n", output.Count(int(segments.Load()), "segment"),

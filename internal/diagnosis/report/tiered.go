@@ -28,11 +28,12 @@ type TierOperation string
 
 // The operations.
 const (
-	TierCheck    TierOperation = "check"    // of the store at startup
+	TierCheck    TierOperation = "check"    // of the store, or of uploaded segments
 	TierMetadata TierOperation = "metadata" // creating or loading the remote log metadata
 	TierUpload   TierOperation = "upload"
 	TierRead     TierOperation = "read"
 	TierDelete   TierOperation = "delete"
+	TierCopyBack TierOperation = "copy-back" // while tiering is being disabled
 )
 
 // TierFault is an operation that keeps failing. Topic is empty if it concerns the whole broker.

@@ -476,3 +476,6 @@ func TestTieredTopic(t *testing.T) {
 		}
 	})
 }
+
+// WrongStore is part of the RemoteLog interface.
+func (*slowStore) WrongStore() bool { return false }

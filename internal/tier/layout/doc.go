@@ -10,6 +10,7 @@
 //	                                                             leader epochs, and the transaction index if there is one
 //	                                              .rsm-manifest  JSON: the positions in both, and the segment's metadata
 //	PREFIX tidemark-cluster                                      the ID of the cluster that may write and delete here
+//	PREFIX tidemark-cluster.broker-N                             which process of broker N uses this place
 //
 // Tidemark follows each item in .indexes with its CRC-32C, big-endian. The manifest's sizes exclude those four bytes, so the
 // plug-in never reads them, and the gap between the first two items shows that they are present.

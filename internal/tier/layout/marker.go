@@ -16,6 +16,8 @@ type Marker struct {
 	ClusterID string `json:"clusterId"` // may write and delete segments
 	// Takeovers counts the recoveries by a new cluster. Each one continues in leader epochs of its own.
 	Takeovers int32 `json:"takeovers,omitempty"`
+	// StoreID is also in that cluster's metadata. It is empty after a takeover, and in the markers of 0.4.
+	StoreID string `json:"storeId,omitempty"`
 }
 
 // Marker returns the zero value if the bucket has none.

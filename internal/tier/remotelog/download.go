@@ -61,7 +61,7 @@ func (r *replica) avoid(id model.UUID, err error) error {
 }
 
 func isMissingOrCorrupt(err error) bool {
-	class := objstore.ClassOf(err)
+	class := classOf(err)
 	return class == objstore.NotFound || class == objstore.Corrupt
 }
 

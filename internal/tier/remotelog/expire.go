@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/objstore"
 	"tidemark/internal/partition"
 	"tidemark/internal/tier"
 )
@@ -29,7 +30,7 @@ func (r *replica) survey(t *term) (s survey, ok bool) {
 	l := tier.Leader{Log: logOf(v), Epoch: v.Epoch, HighWatermark: v.HighWatermark, ISRLogStart: v.ISRLogStart, Local: r.p.LocalSegments(),
 		Retention: v.Settings.Retention, RetentionBytes: v.Settings.RetentionBytes, Purge: !v.Settings.Enabled,
 		Searched: r.searched.covers(t, s.shard) && r.searched.unreadable == nil, Unreadable: r.unreadable(),
-		Now: began.UnixMilli(), TrustedNow: max(r.m.cfg.TrustedNow().UnixMilli(), 0)}
+		DeleteDelay: r.m.cfg.DeleteDelay, Now: began.UnixMilli(), TrustedNow: max(r.m.cfg.TrustedNow().UnixMilli(), 0)}
 	if l.Purge && !v.Settings.DeleteOnDisable {
 		return s, false
 	}
@@ -82,6 +83,8 @@ func (r *replica) expireSegments(t *term) error {
 			err = r.restoreFromManifests(t, s)
 		case len(s.Begin)+len(s.Finish) > 0:
 			err = r.deleteExpired(t)
+		case s.HoleFrom < s.HoleTo && classOf(r.searched.unreadable) == ClassConflict:
+			return r.searched.unreadable
 		case s.HoleFrom < s.HoleTo && r.searched.unreadable != nil:
 			return classified{ClassHole, fmt.Errorf("offsets %d to %d are in no readable segment: %w", s.HoleFrom, s.HoleTo-1,
 				r.searched.unreadable)}
@@ -118,6 +121,9 @@ func (r *replica) deleteExpired(t *term) error {
 	if err := r.m.write(t.ctx, s.shard, r.m.updates(r.id, tier.DeleteStarted, s.Begin...)...); err != nil {
 		return err
 	}
+	if r.m.cfg.DeleteDelay > 0 {
+		s.Begin = nil // a later plan finishes them
+	}
 	return cmp.Or(r.m.deleteObjects(t.ctx, s.shard, r.id, s.Begin, s.Finish), unconfirmed)
 }
 
@@ -125,7 +131,7 @@ func (m *Manager) prepareDeletion(ctx context.Context, p tier.Partition) (releas
 	if release, err = m.expirers.acquire(ctx); err != nil {
 		return nil, err
 	}
-	if err = m.checkOwner(ctx, tier.MarkerAgeForDeletion); err != nil {
+	if err = m.mayDelete(ctx); err != nil {
 		release()
 		m.count(p.Topic, func(c *Counters) { c.DeleteRequests++; c.DeleteErrors++ })
 	}
@@ -142,7 +148,7 @@ func (m *Manager) deleteObjects(ctx context.Context, s *shard, p tier.Partition,
 	var failed error
 	all := slices.Concat(begun, finish)
 	for first := 0; first < len(all) && failed == nil; first += deletionsAtOnce {
-		if failed = m.checkOwner(ctx, tier.MarkerAgeForDeletion); failed != nil {
+		if failed = m.mayDelete(ctx); failed != nil {
 			break
 		}
 		group := all[first:min(first+deletionsAtOnce, len(all))]
@@ -172,5 +178,11 @@ func (m *Manager) deleteSegment(ctx context.Context, s *shard, p tier.Partition,
 	}
 	err := m.cfg.Bucket.Delete(ctx, m.cfg.Bucket.Name(p, now))
 	m.count(p.Topic, func(c *Counters) { c.DeleteRequests++; c.DeleteErrors += one(err) })
+	if objstore.KeepsVersions(m.cfg.Bucket.Store) {
+		m.versionsLogged.Do(func() {
+			m.cfg.Log.Warn("the bucket is versioned, so expiry frees no space unless a lifecycle rule expires noncurrent versions",
+				"store", m.cfg.Bucket.String())
+		})
+	}
 	return err
 }

@@ -25,6 +25,7 @@ type fakeLog struct {
 	truncated bool // open segments become invalid
 	suspected []model.Offset
 	changed   func()
+	diskFull  bool
 
 	corruptSnapshots bool // as a source without checksums can upload them
 }
@@ -87,7 +88,11 @@ func (l *fakeLog) LocalSegments() (out []tier.LocalSegment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for start := l.view.LocalStart; start < l.view.LogEnd; start += 10 {
-		out = append(out, tier.LocalSegment{Start: start, End: start + 10, Bytes: int64(len(slices.Concat(l.segments[start/10]...)))})
+		s := tier.LocalSegment{Start: start, End: start + 10}
+		for _, b := range l.segments[start/10] {
+			s.Bytes += int64(len(b))
+		}
+		out = append(out, s)
 	}
 	return append(out, tier.LocalSegment{Start: l.view.LogEnd, End: l.view.LogEnd})
 }
@@ -151,4 +156,44 @@ func (l *fakeLog) OpenUpload(_ model.LeaderEpoch, from model.Offset) (*commitlog
 	}
 	c.Size = int64(len(log))
 	return c, fakeFile{bytes.NewReader(log), !l.truncated}, nil
+}
+
+func (l *fakeLog) BatchAt(off model.Offset) record.Batch {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if off < l.view.LocalStart || int(off/10) >= len(l.segments) {
+		return nil
+	}
+	for _, b := range l.segments[off/10] {
+		if b.BaseOffset() <= off && off < b.NextOffset() {
+			return b
+		}
+	}
+	return nil
+}
+
+func (l *fakeLog) SecureLocal() error { return nil }
+
+func (l *fakeLog) CopyBackSpace() (string, int64, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.diskFull {
+		return "/data", 0, nil
+	}
+	return "/data", 1 << 30, nil
+}
+
+// Prepend accepts only what the log once held.
+func (l *fakeLog) Prepend(p commitlog.Prefix) error {
+	for off := p.Base; off < p.End; off++ {
+		b, err := p.Next()
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(b, l.segments[off/10][off%10]) {
+			return commitlog.ErrCorrupt
+		}
+	}
+	l.edit(func() { l.view.LocalStart = p.Base })
+	return nil
 }

@@ -25,6 +25,8 @@ type Settings struct {
 	Backoff, BackoffMax time.Duration // remote.log.manager.task.retry.backoff.ms and .max.ms
 	ChunkCacheBytes     int64         // rsm.config.fetch.chunk.cache.size
 	PrefetchBytes       int64         // rsm.config.fetch.chunk.cache.prefetch.max.size
+	AuditInterval       time.Duration // tidemark.remote.storage.audit.interval.ms; 0 disables the audit
+	DeleteDelay         time.Duration // tidemark.remote.storage.delete.delay.ms
 	Limits
 }
 
@@ -56,7 +58,8 @@ type Config struct {
 	Dir string // for snapshots
 
 	Dial        func(ctx context.Context, broker model.BrokerID) (Peer, error)
-	CreateTopic func(ctx context.Context) error // creates tier.MetadataTopic
+	CreateTopic func(ctx context.Context) error                // creates tier.MetadataTopic
+	Report      func(ctx context.Context, r tier.Report) error // to the controller
 	NewID       func() model.UUID
 	TrustedNow  func() time.Time
 	Log         *slog.Logger
@@ -74,27 +77,34 @@ type Manager struct {
 
 	stalled atomic.Pointer[rejection] // the store did not respond to Producers
 
-	writers           *pool.Pool[Peer]
-	owner             ownership
-	chunks, indexes   *cache
-	copiers, expirers slots
-	largeBatches      slots
-	copied, fetched   pacer
-	readTimes         latency.Histogram
+	writers               *pool.Pool[Peer]
+	owner                 ownership
+	chunks, indexes       *cache
+	copiers, expirers     slots
+	largeBatches          slots
+	confirmers, copyBacks slots
+	versionsLogged        sync.Once
+	copied, fetched       pacer
+	readTimes             latency.Histogram
 
 	follow, create, probe, sweep task
+	audit, reportLocal           task
 	followers                    map[model.BrokerID]*follower // owned by the task follow
 	topicsLost                   int                          // likewise
+	auditDebt                    int                          // segments listed beyond auditSegments; owned by the task audit
 
 	mu struct {
 		sync.Mutex
-		replicas map[tier.Partition]*replica
-		counters map[string]*Counters
-		deleted  map[model.TopicID]time.Time // when this broker replayed a topic's deletion
-		orphans  map[tier.Partition]Orphan
-		logged   map[[2]string]time.Time
-		owner    string
-		closed   bool
+		replicas     map[tier.Partition]*replica
+		counters     map[string]*Counters
+		deleted      map[model.TopicID]time.Time // when this broker replayed a topic's deletion
+		orphans      map[tier.Partition]Orphan
+		logged       map[[2]string]time.Time
+		owner        string
+		markerCheck  context.Context // see WrongStore
+		listFailure  *Failure        // in the last audit
+		secondWriter *Failure
+		closed       bool
 	}
 }
 
@@ -112,11 +122,16 @@ func New(cfg Config) *Manager {
 	m.mu.deleted, m.mu.logged = map[model.TopicID]time.Time{}, map[[2]string]time.Time{}
 	m.image.Store(metadata.Empty())
 	m.largeBatches.resize(1)
+	m.confirmers.resize(confirmersMax)
+	m.copyBacks.resize(copyBacksMax)
 	m.SetLimits(cfg.Limits)
 	m.follow = task{run: m.assignFollowers}
 	m.create = task{run: m.createTopic, action: "create the remote log metadata topic"}
 	m.probe = task{run: m.probeStore, action: "access the remote store"}
 	m.sweep = task{run: m.sweepDeletedTopics, action: "delete the remote segments of a deleted topic"}
+	m.audit = task{run: m.auditStore, action: "audit the remote store"}
+	m.reportLocal = task{run: m.reportLocalTopics, action: "report the progress of disabling tiered storage"}
+	m.scheduleAudit(time.Now())
 	m.kick(&m.probe)
 	m.running.Go(m.tick)
 	return m
@@ -138,6 +153,9 @@ func (m *Manager) Apply(img *metadata.Image, d *metadata.Delta) {
 	old := m.image.Swap(img)
 	if img.Topics.ByName[tier.MetadataTopic] != old.Topics.ByName[tier.MetadataTopic] {
 		m.kickLocked(&m.follow)
+	}
+	if img.StoreID() != old.StoreID() || recordsStoreID(img) != recordsStoreID(old) {
+		m.recheckOwnerLocked()
 	}
 	// Neither a fetched snapshot, which has no delta, nor a step back in history shows that a topic was deleted.
 	if d == nil || img.Offset <= d.Base().Offset {
@@ -185,6 +203,8 @@ func (m *Manager) tick() {
 		now := time.Now()
 		interval := now.Sub(last) >= m.cfg.Interval
 		m.mu.Lock()
+		m.audit.kickIfDueLocked(m, now)
+		m.reportLocal.kickIfDueLocked(m, now)
 		for _, r := range m.mu.replicas {
 			r.upload.kickIfDueLocked(m, now)
 			r.expire.kickIfDueLocked(m, now)

@@ -198,6 +198,7 @@ func TestRestoredCopyThatVanishesIsReplacedByAnother(t *testing.T) {
 				b := upload().restart()
 				w.pass(time.Minute)
 				w.want("restored segments", b.partition().RemoteSegments, 2)
+				b = b.restart() // comparing the copies has cached them
 				for _, key := range w.store.Keys() {
 					if strings.HasSuffix(key, suffix) && slices.Contains(first, key) == deleteFirst {
 						_ = w.store.Delete(w.t.Context(), key)
@@ -234,6 +235,7 @@ func TestUnfinishedUploadStaysIfTheOtherCopyIsGone(t *testing.T) {
 				w.inject("read", layout.ManifestSuffix, objstore.Fault{Until: checked})
 				b = b.restart()
 				w.wantStored(0, 0)
+				b.log.edit(func() { b.log.view.Settings.CopyDisabled = true }) // or the leader would upload a third copy
 				for _, key := range w.store.Keys() {
 					if strings.HasSuffix(key, suffix) && !slices.Contains(unfinished, key) {
 						_ = w.store.Delete(w.t.Context(), key)

@@ -173,6 +173,11 @@ func (r *replica) stateAt(ctx context.Context, epoch model.LeaderEpoch, off mode
 	} else if !found {
 		return state, errNoSegment(off)
 	}
+	if v := r.p.Tier(); off >= v.LogEnd {
+		if err := r.confirmReplaced(ctx, v); err != nil {
+			return state, err
+		}
+	}
 	m, err := r.manifest(ctx, segment)
 	if err != nil {
 		return state, err

@@ -3,11 +3,13 @@ package remotelog
 import (
 	"context"
 	"io"
+	"path/filepath"
 	"time"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/record"
 	"tidemark/internal/tier"
 )
 
@@ -21,6 +23,10 @@ type localLog interface {
 	OpenUpload(epoch model.LeaderEpoch, from model.Offset) (*commitlog.Closed, segmentFile, error)
 	SuspectCorruption(off model.Offset)
 	AdvanceLogStart(epoch model.LeaderEpoch, off model.Offset) error
+	BatchAt(off model.Offset) record.Batch // nil unless an intact local batch holds off
+	Prepend(commitlog.Prefix) error
+	SecureLocal() error
+	CopyBackSpace() (dir string, bytes int64, err error)
 }
 
 type segmentFile interface {
@@ -33,6 +39,30 @@ type hosted struct{ *partition.Partition }
 
 func (p hosted) Lineage() uint64      { return p.Log().Lineage() }
 func (p hosted) LogEnd() model.Offset { return p.Log().End() }
+
+func (p hosted) SecureLocal() error { return p.Log().SecureLocal() }
+
+func (p hosted) CopyBackSpace() (string, int64, error) {
+	free, total, err := p.Log().DiskFree()
+	return filepath.Dir(p.Log().Dir()), tier.CopyBackSpace(free, total), err
+}
+
+func (p hosted) BatchAt(off model.Offset) record.Batch {
+	slice, err := p.Log().Read(off, p.Log().End(), 0, true)
+	if err != nil {
+		return nil
+	}
+	defer slice.Release()
+	buf := make([]byte, slice.Len())
+	if _, err := slice.ReadInto(buf); err != nil {
+		return nil
+	}
+	b, _, err := record.Next(buf)
+	if err != nil || b.CheckCRC() != nil || b.HeaderOffset() > off {
+		return nil
+	}
+	return b
+}
 
 func (p hosted) LocalSegments() (out []tier.LocalSegment) {
 	for _, s := range p.Log().Segments() {
@@ -55,7 +85,7 @@ type replica struct {
 	id tier.Partition
 	p  localLog
 
-	track, upload, expire task
+	track, upload, expire, confirm, copyBack task
 
 	purge    tier.PurgeWatch // owned by track
 	attempt  *attempt        // owned by upload
@@ -74,6 +104,8 @@ type replica struct {
 		unreadable            tier.Unreadable
 		readFailure           *Failure
 		lastReadFailure       *Failure // outlasts readFailure
+		seen                  evidence
+		lost                  *Failure // the store lacks offsets that the metadata promises
 		failedAt              model.Offset
 	}
 }
@@ -115,6 +147,8 @@ func (m *Manager) newReplica(id tier.Partition, p localLog) *replica {
 	r.track = task{run: r.trackChanges}
 	r.upload = task{run: r.asLeader(r.uploadSegments), action: "upload a segment", subject: id.String()}
 	r.expire = task{run: r.asLeader(r.expireSegments), action: "expire remote segments", subject: id.String()}
+	r.confirm = task{run: r.confirmSegments, action: "confirm an uploaded segment", subject: id.String()}
+	r.copyBack = task{run: r.copyRemoteRange, action: "copy remote records back", subject: id.String()}
 	return r
 }
 
@@ -203,6 +237,10 @@ func (r *replica) trackChanges() error {
 		m.kickLocked(&m.create)
 		r.track.due = time.Now().Add(m.cfg.Interval)
 	}
+	if v.Settings.Disabling || r.copyBack.failure != nil {
+		r.copyBack.hurryLocked() // the log start offset may have passed the obstacle
+		m.kickLocked(&r.copyBack)
+	}
 	if v.Leads {
 		if r.mu.term == nil {
 			r.mu.term = &term{epoch: v.Epoch}
@@ -217,13 +255,27 @@ func (r *replica) trackChanges() error {
 func (r *replica) remoteEnd(v partition.TierView) model.Offset {
 	end, segments := model.NoOffset, 0
 	var hole Summary
+	var lost []tier.Piece
+	seen, pending := r.evidence(), false
 	r.shard().view(r.id, func(x *tier.Index) {
 		l := x.Lineage(logOf(v))
-		if end, segments = l.RemoteEnd(), x.Len(); !v.Leads && v.Settings.Enabled {
+		end, segments = seen.remoteEnd(l, v, r.m.owner.wrong.Load()), x.Len()
+		if !v.Settings.Enabled {
+			return
+		}
+		pending, lost = len(seen.unconfirmed(l, v)) > 0, x.Lost(seen.missing, v.LogStart)
+		if !v.Leads {
 			hole.HoleFrom, hole.HoleTo, _ = l.Hole()
 		}
 	})
 	r.update(func() { r.mu.followerHole = hole })
+	r.reportLost(lost)
+	if pending || seen.truncated(v) {
+		r.m.kick(&r.confirm)
+	}
+	if pending && !seen.tried && v.RemoteEnd == model.NoOffset { // after a restart, the end is unknown rather than low
+		end = model.NoOffset
+	}
 	end, wait := r.purge.RemoteEnd(end, segments, v.Settings.Enabled, time.Now())
 	if wait > 0 {
 		r.m.kickAfter(&r.track, min(wait, r.m.cfg.Interval))

@@ -60,27 +60,38 @@ func (r *replica) restoreFromManifests(t *term, s survey) error {
 	// Recorded uploads come first. If this is interrupted, expiry would otherwise take one for a duplicate of a restored segment.
 	slices.SortStableFunc(listed, func(a, b layout.Listed) int { return rank[a.ID] - rank[b.ID] })
 	var unreadable error
+	var found []tier.Segment
+	for _, l := range listed {
+		manifest, err := m.cfg.Bucket.Manifest(t.ctx, l.Name)
+		switch {
+		case objstore.ClassOf(err) == objstore.Corrupt:
+			unreadable = cmp.Or(unreadable, err)
+		case err != nil && !objstore.IsNotFound(err):
+			return err
+		case err == nil && l.Complete(manifest):
+			found = append(found, manifest.Segment)
+		}
+	}
+	joined, err := r.join(t.ctx, found)
+	if err != nil {
+		return err
+	}
+	unreadable = cmp.Or(joined.conflict, unreadable)
 	kept := 0
-	for group := range slices.Chunk(listed, tier.MaxDeletions) {
+	for group := range slices.Chunk(joined.segments, tier.MaxDeletions) {
 		var records []tier.Record
-		for _, l := range group {
-			manifest, err := m.cfg.Bucket.Manifest(t.ctx, l.Name)
-			switch {
-			case objstore.ClassOf(err) == objstore.Corrupt:
-				unreadable = cmp.Or(unreadable, err)
-			case err != nil && !objstore.IsNotFound(err):
-				return err
-			case err == nil && l.Complete(manifest):
-				adopted := r.adopt(s.shard, manifest.Segment)
-				if records = append(records, adopted...); adopted == nil {
-					kept++
-				}
+		for _, segment := range group {
+			adopted := r.adopt(s.shard, segment)
+			records = append(records, adopted...)
+			if adopted == nil {
+				kept++
 			}
 		}
 		if err := m.write(t.ctx, s.shard, records...); err != nil {
 			return err
 		} else if len(records) > 0 {
-			m.cfg.Log.Warn("restored remote log metadata from manifests", "partition", r.id.String(), "segments", len(records)/2)
+			m.cfg.Log.Warn("restored remote log metadata from manifests", "partition", r.id.String(), "segments", len(records)/2,
+				"unprovenJoins", joined.unproven)
 		}
 	}
 	if kept > 0 && r.searched.term != t {

@@ -26,6 +26,16 @@ func (t *metadataTopic) all() []*shard {
 	return t.shards
 }
 
+// loaded reports whether every shard is.
+func (t *metadataTopic) loaded() bool {
+	for _, s := range t.all() {
+		if !s.view(tier.Partition{}, func(*tier.Index) {}) {
+			return false
+		}
+	}
+	return t != nil
+}
+
 // shardOf returns nil while the topic does not exist.
 func (t *metadataTopic) shardOf(p tier.Partition) *shard {
 	if t == nil {

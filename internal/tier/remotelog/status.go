@@ -20,6 +20,11 @@ const (
 	ClassOwnership objstore.Class = "ownership" // the bucket belongs to another cluster, or lacks this cluster's segments
 	ClassLocalLog  objstore.Class = "local-log" // the segment to upload is corrupt or unreadable
 	ClassBroker    objstore.Class = "broker"    // a registered broker lacks tiered storage
+
+	ClassAgreement    objstore.Class = "agreement"     // the store has no ID yet, because no majority of the brokers uses one location
+	ClassSecondWriter objstore.Class = "second-writer" // a clone of this cluster uses the store
+	ClassConflict     objstore.Class = "conflict"      // two histories have the same leader epochs
+	ClassSpace        objstore.Class = "disk-space"    // the remote records do not fit on the broker's disk
 )
 
 type classified struct {
@@ -28,6 +33,13 @@ type classified struct {
 }
 
 func (c classified) Unwrap() error { return c.error }
+
+func classOf(err error) objstore.Class {
+	if c, ok := errors.AsType[classified](err); ok {
+		return c.class
+	}
+	return objstore.ClassOf(err)
+}
 
 // Failure describes an operation that keeps failing.
 type Failure struct {
@@ -39,10 +51,7 @@ type Failure struct {
 // next returns the failure after one more error. f is nil before the first, and is never changed.
 func (f *Failure) next(err error) *Failure {
 	now := time.Now()
-	n := &Failure{objstore.ClassOf(err), err.Error(), now, now}
-	if c, ok := errors.AsType[classified](err); ok {
-		n.Class = c.class
-	}
+	n := &Failure{classOf(err), err.Error(), now, now}
 	if f != nil {
 		n.Since = f.Since
 	}
@@ -53,7 +62,8 @@ func (f *Failure) next(err error) *Failure {
 type Status struct {
 	Store        string   // the location, such as s3://bucket/prefix
 	Owner        string   // the cluster that the marker named when it was last read; empty without one
-	StoreFailure *Failure // of the check at startup, which repeats until it succeeds
+	StoreFailure *Failure // of the check at startup or of the audit, which repeat until they succeed
+	SecondWriter *Failure
 
 	MetadataPartitions, MetadataLoaded int // both 0 until the topic exists
 	MetadataFailure                    *Failure
@@ -93,6 +103,9 @@ type PartitionStatus struct {
 	Delayed        bool      // an upload waits for remote.copy.lag.ms or .bytes
 	LastUpload     time.Time // by this process
 	Upload, Expiry *Failure
+
+	Check    *Failure // the store lacks an uploaded segment, or the replica cannot confirm one
+	CopyBack *Failure
 
 	Read *Failure // of a fetch, a timestamp search or a follower's bootstrap
 	// EndedRead is the latest read failure while Read is nil.
@@ -165,7 +178,9 @@ func (m *Manager) Status() Status {
 		Downloads: m.chunks.downloads.usage(), CacheBytes: Usage{chunks.Used + indexes.Used, chunks.Limit + indexes.Limit}}
 	m.readTimes.AddTo(&s.ReadTimes)
 	m.mu.Lock()
-	s.StoreFailure, s.MetadataFailure, s.CleanupFailure = m.probe.failure, m.create.failure, m.sweep.failure
+	s.StoreFailure = cmp.Or(m.probe.failure, m.audit.failure, m.mu.listFailure)
+	s.MetadataFailure, s.CleanupFailure = m.create.failure, m.sweep.failure
+	s.SecondWriter = m.secondWriterLocked()
 	replicas := slices.Collect(maps.Values(m.mu.replicas))
 	s.Owner, s.Orphans = m.mu.owner, slices.Collect(maps.Values(m.mu.orphans))
 	for topic, c := range m.mu.counters {
@@ -207,6 +222,7 @@ func (r *replica) status() (s PartitionStatus, tiered bool) {
 	}
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
+	s.Check, s.CopyBack = cmp.Or(r.mu.lost, r.confirm.failure), r.copyBack.failure
 	if v.Leads {
 		s.Summary, s.Throttled, s.Delayed, s.LastUpload = r.mu.summary, r.mu.throttled, r.mu.lagging, r.mu.lastUpload
 		s.Upload, s.Expiry = r.upload.failure, r.expire.failure

@@ -117,14 +117,14 @@ func (s *shard) orphans(img *metadata.Image) (out []Orphan) {
 	return out
 }
 
-func (s *shard) purgePlan(p tier.Partition) (plan tier.Plan) {
-	s.view(p, func(x *tier.Index) { plan = x.Purge(time.Now().UnixMilli()) })
+func (s *shard) purgePlan(p tier.Partition, delay time.Duration) (plan tier.Plan) {
+	s.view(p, func(x *tier.Index) { plan = x.Purge(time.Now().UnixMilli(), delay) })
 	return plan
 }
 
 func (m *Manager) condemn(s *shard, p tier.Partition) error {
 	for m.image.Load().Topics.ByID[p.TopicID] == nil { // a recovery from the bucket reuses the ID
-		begin := s.purgePlan(p).Begin
+		begin := s.purgePlan(p, m.cfg.DeleteDelay).Begin
 		if err := m.write(m.ctx, s, m.updates(p, tier.DeleteStarted, begin...)...); err != nil || len(begin) == 0 {
 			return err
 		}
@@ -134,7 +134,7 @@ func (m *Manager) condemn(s *shard, p tier.Partition) error {
 
 func (m *Manager) deleteOrphan(s *shard, p tier.Partition) error {
 	for {
-		finish := s.purgePlan(p).Finish
+		finish := s.purgePlan(p, m.cfg.DeleteDelay).Finish
 		if len(finish) == 0 {
 			return nil
 		}

@@ -102,7 +102,7 @@ const metadataPatience = 10 * time.Second
 
 // warn logs each kind of failure at most once a minute, however many partitions it affects.
 func (m *Manager) warn(action, partition string, f Failure) {
-	if f.Class == ClassMetadata && f.Last.Sub(f.Since) < metadataPatience {
+	if (f.Class == ClassMetadata || f.Class == ClassAgreement) && f.Last.Sub(f.Since) < metadataPatience {
 		return
 	}
 	kind := [2]string{action, string(f.Class)}

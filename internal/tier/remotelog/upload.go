@@ -48,8 +48,9 @@ func (r *replica) uploadSegments(t *term) error {
 func (r *replica) nextUpload(t *term) (v partition.TierView, from model.Offset, ok bool) {
 	v, leads := r.view(t)
 	r.update(func() { r.mu.lagging, r.mu.uploadSaw = false, v.LogEnd })
-	if !leads || !v.Settings.Enabled || v.Settings.CopyDisabled ||
-		!r.lineage(v, func(l tier.Lineage) { from = max(l.RemoteEnd(), v.LogStart, v.LocalStart) }) {
+	seen := r.evidence() // a segment that the store has lost is uploaded again
+	if !leads || !v.Settings.Enabled || v.Settings.CopyDisabled || seen.conflict != nil ||
+		!r.lineage(v, func(l tier.Lineage) { from = max(l.Only(seen.stored).RemoteEnd(), v.LogStart, v.LocalStart) }) {
 		return v, 0, false
 	}
 	local := r.p.LocalSegments()
@@ -80,7 +81,7 @@ func (m *Manager) waitFor(ms int64) time.Duration {
 func (r *replica) uploadOne(t *term) (more bool, err error) {
 	m := r.m
 	defer func() {
-		if _, leads := r.view(t); leads && (more || err != nil) {
+		if _, leads := r.view(t); leads && (more || err != nil) && classOf(err) != ClassAgreement {
 			m.count(r.id.Topic, func(c *Counters) { c.CopyRequests++; c.CopyErrors += one(err) })
 		}
 	}()

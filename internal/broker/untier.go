@@ -1,0 +1,86 @@
+package broker
+
+import (
+	"slices"
+
+	"tidemark/internal/fetcher"
+	"tidemark/internal/journal"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+)
+
+// Tiering is disabled in three phases.
+//
+//  1. The controller marks the topic with metadata.TierDisablingConfig. Uploads and local retention stop, and each leader moves
+//     its log start offset to its local start, unless a copy back was requested.
+//  2. Every replica copies the rest of its remote range from the store, and its broker reports that (package remotelog).
+//  3. Once every electable replica has, the controller removes the mark and the leaders delete the objects. Any other replica
+//     is rebuilt from its leader.
+
+// beginDisabling is phase 1. Only the replica that led at the request gives up records, because those are the offsets
+// that the operator was shown. If it misses the request, the partition keeps them all. The caller holds apply.
+func (b *Broker) beginDisabling(prev, img *metadata.Image) {
+	for _, topic := range img.DisablingTopics() {
+		d, _ := img.TierDisabling(topic)
+		if _, begun := prev.TierDisabling(topic); begun || d.CopyBack {
+			continue
+		}
+		for _, h := range b.set.Load().byName[topic] {
+			if h == nil {
+				continue
+			}
+			_, before, ok := prev.Partition(h.P.TP())
+			if leads, epoch := h.P.Leads(); !ok || !leads || epoch != before.LeaderEpoch {
+				continue
+			}
+			_ = h.P.AdvanceLogStart(before.LeaderEpoch, h.P.LocalStart()) // a failure keeps the records; the replica reports its disk
+		}
+	}
+}
+
+// lacksUntieredRange reports whether a replica that cannot be elected has a remote range although its topic is not tiered.
+func (b *Broker) lacksUntieredRange(h *hosted, mp *metadata.Partition, img *metadata.Image) bool {
+	electable := slices.Contains(mp.ISR, b.cfg.Self) || slices.Contains(mp.ELR, b.cfg.Self)
+	return !electable && h.P.Log().HasRemoteRange() && !img.IsTiered(h.P.TP().Topic)
+}
+
+func awaitsRebuild(c change) bool { return c.h != nil && c.h.untiered }
+
+// dropRemoteRanges is phase 3. The metadata must be current: an older image may predate the enabling. The caller holds apply.
+func (b *Broker) dropRemoteRanges(img *metadata.Image) {
+	var start []fetcher.Assignment
+	at := b.addressesIn(img)
+	for _, h := range b.set.Load().sorted {
+		if !h.untiered && !h.P.Log().HasRemoteRange() {
+			continue
+		}
+		_, mp, ok := img.Partition(h.P.TP())
+		if !ok {
+			continue
+		}
+		// The replica has not fetched in this leader epoch, so no proposal to add it to the ISR can be on its way.
+		rebuild := h.untiered && b.lacksUntieredRange(h, mp, img)
+		var err error
+		switch {
+		case !rebuild: // an untiered replica has a range here only after an override, an unclean election, or beside older nodes
+			err = h.P.DropRemoteRange()
+		case mp.Leader == model.NoBroker: // it may hold the last copy
+			continue
+		default:
+			err = h.P.RebuildUntiered(mp.LeaderEpoch)
+		}
+		if err != nil {
+			b.cfg.Events.Emit(b.event(journal.ReplicaFailed, h.P.TP(), "disable-tiering", err.Error()))
+		}
+		perform(h.P)
+		if h.untiered {
+			h.untiered = false
+			if a, ok := b.assignment(h, mp, at); ok {
+				start = append(start, a)
+			}
+		}
+	}
+	if len(start) > 0 {
+		b.cfg.Fetchers.Add(start)
+	}
+}

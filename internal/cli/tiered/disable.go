@@ -1,0 +1,169 @@
+package tiered
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/cli/change"
+	"tidemark/internal/cli/client"
+	"tidemark/internal/cli/command"
+	"tidemark/internal/cli/flags"
+	"tidemark/internal/cli/output"
+	"tidemark/internal/legible"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/ops"
+)
+
+const disableHelp = `Disable tiered storage for a topic and delete its objects. Each partition keeps
+the records on its leader's disk, or all records with --copy-back. The plan
+names the offsets that are lost.
+
+The brokers continue in the background, and keep the objects until every in-sync
+replica has its records. Repeat the command with --wait to see the progress.`
+
+// disabling is one run of tiered disable.
+type disabling struct {
+	topic           string
+	copyBack, force bool
+
+	total int64 // the most bytes that were seen left to copy
+	began bool  // a broker has reported the request
+}
+
+func newDisable(env command.Env) *cobra.Command {
+	var f client.AdminFlags
+	var ch change.Flags
+	var waiting change.WaitFlags
+	var d disabling
+	c := &cobra.Command{Use: "disable TOPIC", Short: "Disable tiered storage for a topic", Args: flags.ExactArgs(1, "a topic"),
+		Long: disableHelp, Example: "  tidemark tiered disable orders --copy-back --dry-run"}
+	f.Add(c)
+	ch.Add(c)
+	waiting.Add(c, "no in-sync replica needs the store")
+	c.Flags().BoolVar(&d.copyBack, "copy-back", false, "first copy all remote records to the brokers' disks")
+	c.Flags().BoolVar(&d.force, "force", false, "stop waiting for the replicas, and lose the records that they have not copied")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if d.copyBack && d.force {
+			return command.Usagef("--copy-back and --force exclude each other")
+		}
+		d.topic = args[0]
+		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
+			p, err := d.plan(ctx, env, admin)
+			if err != nil {
+				return err
+			}
+			p.Done = "The brokers continue in the background. To see the progress, repeat the command with --wait."
+			if waiting.Wait {
+				p.Done = "Tiered storage is disabled for topic " + d.topic + "."
+			}
+			request := p.Apply
+			p.Apply = func() error {
+				if err := request(); err != nil {
+					return err
+				}
+				return waiting.Until(ctx, env, func(ctx context.Context) (change.Progress, error) {
+					return d.progress(admin.TierStates(ctx, d.topic))
+				})
+			}
+			return ch.Run(ctx, env, f.Output, p)
+		})
+	}
+	return c
+}
+
+func (d *disabling) plan(ctx context.Context, env command.Env, admin *ops.Admin) (change.Plan, error) {
+	topic, err := admin.Topic(ctx, d.topic)
+	if err != nil {
+		return change.Plan{}, err
+	}
+	states := admin.TierStates(ctx, d.topic)
+	values := map[string]*string{"remote.storage.enable": new("false"), "remote.log.delete.on.disable": new("true")}
+	switch {
+	case len(states) == 0:
+		return change.Plan{}, errors.New("no broker reports the topic's tiered storage; this command requires DESCRIBE_CONFIGS on " +
+			"the topic, and brokers of Tidemark 0.5 or later with remote.log.storage.system.enable=true")
+	case d.force && !states.Disabling():
+		return change.Plan{}, fmt.Errorf("topic %q is not waiting for a replica; run the command without --force", d.topic)
+	case d.force:
+		values[metadata.TierDisablingConfig] = nil
+	case d.copyBack:
+		values[metadata.TierDisablingConfig] = new(metadata.CopyBack)
+	}
+	configs, err := admin.PlanConfigs(ctx, ops.TopicConfigs(d.topic), values)
+	if err != nil {
+		return change.Plan{}, err
+	}
+	p := change.Configs(ctx, env, admin, configs)
+	if configs.Tiering == nil {
+		p.Apply = func() error { return nil }
+		p.Print = func(w io.Writer) error {
+			_, err := fmt.Fprintln(w, "The topic already has remote.storage.enable=false, so this command changes nothing.")
+			return err
+		}
+		return p, nil
+	}
+	p.Question = "Disable tiered storage for topic " + d.topic + " and delete its objects?"
+	if d.copyBack {
+		for _, part := range topic.Partitions.Sorted() {
+			if len(part.ISR) < len(part.Replicas) {
+				env.Warnf("partition %d is under-replicated, and may stay so until its leader has finished the copy", part.Partition)
+			}
+		}
+		return p, checkSpace(states)
+	}
+	return p, nil
+}
+
+// checkSpace fails before the uploads stop. The brokers repeat the check for each segment.
+func checkSpace(states ops.TierStates) error {
+	for _, id := range slices.Sorted(maps.Keys(states)) {
+		needed := map[int]int64{}
+		for _, r := range states[id].Replicas {
+			needed[r.Dir] += r.Bytes
+		}
+		for _, r := range states[id].Replicas {
+			if needed[r.Dir] > r.Usable {
+				return fmt.Errorf("broker %d needs %s in the log directory of partition %d, but has only %s to spare; add space, "+
+					"move replicas or delete old records", id, output.KnownSize(needed[r.Dir]), r.Partition, output.KnownSize(r.Usable))
+			}
+		}
+	}
+	return nil
+}
+
+func (d *disabling) progress(states ops.TierStates) (change.Progress, error) {
+	var left int64
+	var awaited []model.BrokerID
+	tiered, failure := 0, ""
+	for _, id := range slices.Sorted(maps.Keys(states)) {
+		if states[id].Tiered {
+			tiered++
+		}
+		awaited = append(awaited, states[id].Awaited...)
+		for _, r := range states[id].Replicas {
+			left += r.Bytes
+			if r.Failure != "" {
+				failure = fmt.Sprintf("; broker %d cannot copy partition %d (%s), see tidemark explain", id, r.Partition, r.Failure)
+			}
+		}
+	}
+	d.total, d.began = max(d.total, left), d.began || states.Disabling()
+	switch {
+	case len(states) == 0:
+		return change.Progress{Text: "no broker responds"}, nil
+	case tiered == 0:
+		return change.Progress{Done: d.total, Total: d.total, Text: "no in-sync replica needs the store", Finished: true}, nil
+	case d.began && tiered == len(states) && !states.Disabling():
+		return change.Progress{}, fmt.Errorf("tiered storage was enabled again for topic %q", d.topic)
+	}
+	slices.Sort(awaited)
+	text := fmt.Sprintf("%s left to copy, waiting for brokers %v%s", output.KnownSize(left), slices.Compact(awaited), failure)
+	return change.Progress{Done: d.total - left, Total: d.total, Text: legible.Line(text)}, nil
+}

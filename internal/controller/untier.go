@@ -1,0 +1,102 @@
+package controller
+
+import (
+	"slices"
+
+	"tidemark/internal/feature"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/tier"
+)
+
+// TierReport is a broker's tier.Report. Its response is a *Result. An outdated report changes nothing and succeeds.
+type TierReport struct {
+	Broker model.BrokerID
+	Epoch  model.BrokerEpoch
+	tier.Report
+}
+
+func (c *Core) decideTierReport(t *step, r *TierReport) *Result {
+	if res := checkEpoch(t.img.Brokers[r.Broker], r.Broker, r.Epoch); res.Failed() {
+		return &res
+	}
+	if !r.StoreID.IsZero() && r.PreviousStoreID == t.img.StoreID() {
+		t.emit(configRecord(metadata.Resource{Type: metadata.BrokerResource}, metadata.StoreIDConfig, new(r.StoreID.String())))
+	}
+	topic := t.img.Topics.ByName[r.Local]
+	d, disabling := t.img.TierDisabling(r.Local)
+	if topic == nil || !disabling || d.Request != r.Request {
+		return &Result{}
+	}
+	known := slices.Contains(d.Done, r.Broker)
+	if !known {
+		d.Done = append(d.Done, r.Broker)
+	}
+	switch {
+	case len(d.Awaited(topic)) == 0:
+		t.emit(configRecord(topicResource(topic.Name), metadata.TierDisablingConfig, nil))
+		fenceIncompleteReplicas(t, topic, d)
+	case !known:
+		t.emit(configRecord(topicResource(topic.Name), metadata.TierDisablingConfig, new(d.String())))
+	}
+	return &Result{}
+}
+
+// fenceIncompleteReplicas starts a new leader epoch where a replica outside the ISR may still need the store. That rejects
+// a pending proposal to add it, and it can fetch again only with metadata that makes it rebuild its log.
+func fenceIncompleteReplicas(t *step, topic *metadata.Topic, d metadata.TierDisabling) {
+	for i, p := range topic.Partitions {
+		incomplete := minus(minus(p.Replicas, p.ISR), d.Done)
+		if p.Leader == model.NoBroker || len(incomplete) == 0 {
+			continue
+		}
+		rec := &metadata.PartitionChangeRecord{TopicID: topic.ID, PartitionID: int32(i), Leader: new(p.Leader)}
+		if elr := minus(p.ELR, incomplete); len(elr) < len(p.ELR) { // after an override, whose plan names only the ISR's loss
+			rec.ELR = notNil(elr)
+		}
+		t.emit(rec)
+	}
+}
+
+// takeCopyBack reports whether a topic's next configs request a copy back, and replaces that request by the stored state.
+func takeCopyBack(r metadata.Resource, old, now map[string]string) bool {
+	const key = metadata.TierDisablingConfig
+	if r.Type != metadata.TopicResource || now[key] != metadata.CopyBack {
+		return false
+	}
+	delete(now, key)
+	if has(old, key) {
+		now[key] = old[key]
+	}
+	return true
+}
+
+// planDisabling updates metadata.TierDisablingConfig in a topic's next configs.
+func (c *Core) planDisabling(t *step, topic string, old, now map[string]string, copyBack bool) Result {
+	const key = metadata.TierDisablingConfig
+	was, is := isTrue(old[remoteStorageConfig]), isTrue(now[remoteStorageConfig])
+	switch {
+	case is && copyBack:
+		return fail(InvalidConfig, "%s=%s requires %s=false.", key, metadata.CopyBack, remoteStorageConfig)
+	case is: // enabling it again cancels
+		delete(now, key)
+	case was && metadata.MayBeTiered(topic):
+		why := feature.TierDisabling.Obstacle(t.img, c.cfg.NodeID)
+		if why == "" {
+			now[key] = metadata.TierDisabling{CopyBack: copyBack, Request: t.offset()}.String()
+		} else if copyBack {
+			return fail(InvalidConfig, "Cannot copy the remote records back: %s.", why)
+		}
+	}
+	return Result{}
+}
+
+// overrideDisabling follows an accepted change of configs, in case it has ended the wait.
+func overrideDisabling(t *step, r metadata.Resource, now map[string]string) {
+	if r.Type != metadata.TopicResource || has(now, metadata.TierDisablingConfig) || isTrue(now[remoteStorageConfig]) {
+		return
+	}
+	if d, disabling := t.img.TierDisabling(r.Name); disabling {
+		fenceIncompleteReplicas(t, t.img.Topics.ByName[r.Name], d)
+	}
+}

@@ -1,0 +1,97 @@
+package controller
+
+import (
+	"testing"
+
+	"tidemark/internal/feature"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/tier"
+)
+
+func TestDisablingWaitsForEveryElectableReplica(t *testing.T) {
+	s := started(t, nil, 1, 2, 3)
+	advertise := func(c *feature.Capability) {
+		for _, id := range allThree {
+			s.img.Brokers[id].Features[c.Name] = metadata.VersionRange{Max: 1}
+		}
+	}
+	set := func(text string) Result {
+		change := ConfigChange{Resource: topicResource("t")}
+		for name, value := range tierConfigs(text) {
+			if name == "mode" {
+				name = metadata.TierDisablingConfig
+			}
+			change.Ops = append(change.Ops, ConfigOp{Name: name, Op: ConfigSet, Value: &value})
+		}
+		return s.decide(&IncrementalAlterConfigs{Resources: []ConfigChange{change}}).(*AlterConfigsResponse).Resources[0]
+	}
+	report := func(d metadata.TierDisabling, brokers ...model.BrokerID) {
+		for _, id := range brokers {
+			s.decide(&TierReport{id, s.epoch(id), tier.Report{Local: "t", Request: d.Request}})
+		}
+	}
+	const disable = "remote.storage.enable=false remote.log.delete.on.disable=true "
+	advertise(feature.TieredStorage)
+	delete(s.img.Brokers[3].Features, feature.TierDisabling.Name)
+	s.createTopics(t, NewTopic{Name: "t", Partitions: 1, ReplicationFactor: 3})
+	set("tiered")
+	if res := set(disable + "mode=copy-back"); res.Code != InvalidConfig {
+		t.Fatalf("a copy back beside an older broker: %+v", res)
+	}
+	if res := set(disable); res.Failed() || s.img.IsTiered("t") {
+		t.Fatalf("disabling beside an older broker: %+v", res)
+	}
+
+	advertise(feature.TierDisabling)
+	set("tiered")
+	set(disable)
+	cancelled, _ := s.img.TierDisabling("t")
+	set("tiered")
+	set(disable + "mode=copy-back")
+	if res := set("mode=keep-local"); !res.Failed() {
+		t.Fatal("a client has written the state")
+	}
+	report(cancelled, allThree...)
+	d, waiting := s.img.TierDisabling("t")
+	if !waiting || !d.CopyBack || len(d.Done) > 0 {
+		t.Fatalf("after the reports for a cancelled request: %+v, %v", d, waiting)
+	}
+
+	p := s.img.Topics.ByName["t"].Partitions[0]
+	p.ISR, p.ELR = p.Replicas[:1], p.Replicas[1:2]
+	epoch := p.LeaderEpoch
+	report(d, p.Leader)
+	if !s.img.IsTiered("t") {
+		t.Fatal("the store was given up while an eligible replica needs it")
+	}
+	p = s.img.Topics.ByName["t"].Partitions[0]
+	leader := p.Leader
+	p.Leader = model.NoBroker
+	if len(metadata.TierDisabling{Done: allThree}.Awaited(s.img.Topics.ByName["t"])) == 0 {
+		t.Fatal("the store would be given up while the partition is offline")
+	}
+	p.Leader = leader
+	report(d, p.Replicas[1])
+	if now := s.img.Topics.ByName["t"].Partitions[0]; s.img.IsTiered("t") || now.LeaderEpoch != epoch+1 {
+		t.Fatalf("tiered: %v, and the third replica is not fenced by %+v", s.img.IsTiered("t"), now)
+	}
+
+	set("tiered")
+	set(disable)
+	override := ConfigChange{Resource: topicResource("t"), Ops: []ConfigOp{{Name: metadata.TierDisablingConfig, Op: ConfigDelete}}}
+	s.decide(&IncrementalAlterConfigs{Resources: []ConfigChange{override}})
+	if now := s.img.Topics.ByName["t"].Partitions[0]; s.img.IsTiered("t") || len(now.ELR) > 0 {
+		t.Fatalf("after an override, tiered: %v, and the partition is %+v", s.img.IsTiered("t"), now)
+	}
+}
+
+func TestFirstProposedStoreIDStays(t *testing.T) {
+	s := started(t, nil, 1, 2, 3)
+	for _, id := range allThree {
+		s.decide(&TierReport{id, s.epoch(id), tier.Report{StoreID: model.UUID{byte(id)}}})
+	}
+	if got := s.img.StoreID(); got != (model.UUID{1}).String() {
+		t.Errorf("the store ID is %q", got)
+	}
+}

@@ -1,0 +1,82 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"tidemark/internal/model"
+	"tidemark/internal/tier"
+	"tidemark/internal/tier/layout"
+)
+
+// MissingSegment is a segment that the cluster's metadata lists and the store lacks. No other segment holds offset Start.
+type MissingSegment struct {
+	Topic string `json:"topic"`
+	LostOffsets
+	Segment string `json:"segment"` // the key of its objects, without a suffix
+}
+
+// MissingSegments compares a bucket with the remote log metadata, as the brokers' audit does.
+// It requires READ on tier.MetadataTopic, and covers the topics that the principal may describe.
+func (a *Admin) MissingSegments(ctx context.Context, b layout.Bucket, selected TieredSelection) (all []MissingSegment, _ error) {
+	topics, err := a.adm.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	shards := int32(len(topics[tier.MetadataTopic].Partitions))
+	if shards == 0 {
+		return nil, fmt.Errorf("the cluster has no topic %s, or the principal lacks READ on it", tier.MetadataTopic)
+	}
+	before, err := a.segmentCatalog(ctx, shards)
+	if err != nil {
+		return nil, err
+	}
+	expected := map[model.TopicID]map[tier.Partition][]tier.Segment{}
+	for p, x := range before {
+		if model.TopicID(topics[p.Topic].ID) != p.TopicID || !selected.Includes(p.Topic, p.TopicID) {
+			continue
+		}
+		if expected[p.TopicID] == nil {
+			expected[p.TopicID] = map[tier.Partition][]tier.Segment{}
+		}
+		expected[p.TopicID][p] = x.Finished()
+	}
+	missing := map[model.UUID]bool{}
+	for _, segments := range expected {
+		ids, err := b.Missing(ctx, segments, nil)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(missing, ids)
+	}
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	after, err := a.segmentCatalog(ctx, shards) // some may have expired during the listing
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range after.Partitions() {
+		for _, lost := range after[p].Lost(missing, 0) {
+			offsets := LostOffsets{p.Index, int64(lost.From), int64(lost.To)}
+			all = append(all, MissingSegment{p.Topic, offsets, string(b.Name(p, lost.Segment))})
+		}
+	}
+	return all, nil
+}
+
+func (a *Admin) segmentCatalog(ctx context.Context, partitions int32) (tier.Catalog, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	var all []int32
+	for i := range partitions {
+		all = append(all, i)
+	}
+	catalog := tier.Catalog{}
+	if err := a.readRemoteLogMetadata(ctx, all, func(r tier.Record) { catalog.Apply(r) }); err != nil {
+		return nil, fmt.Errorf("read %s: %w", tier.MetadataTopic, err)
+	}
+	return catalog, nil
+}

@@ -1,0 +1,38 @@
+package remotelog
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/objstore"
+	"tidemark/internal/tier"
+)
+
+func TestBrokerReportsATopicOnlyOnceItIsLocal(t *testing.T) {
+	story(t, func(w *world) {
+		w.change(&metadata.PartitionRecord{TopicID: orders.TopicID, Leader: 1, Replicas: []model.BrokerID{1}, ISR: []model.BrokerID{1}})
+		s, log := newSite(w, 1), newLog(true).add(3, 10)
+		b := s.join(1, "", log)
+		log.deleteUploaded()
+		s.publish(&metadata.ConfigRecord{Type: metadata.TopicResource, Resource: orders.Topic, Name: metadata.TierDisablingConfig,
+			Value: new(metadata.TierDisabling{CopyBack: true, Request: 7}.String())})
+		log.edit(func() { log.diskFull, log.view.Settings.Disabling, log.view.Settings.CopyDisabled = true, true, true })
+		w.wantFailure(b.partition().CopyBack, ClassSpace, "need 2340 bytes")
+
+		w.inject("read", fmt.Sprintf("/%020d-", 0), objstore.Fault{Fail: objstore.Network})
+		log.edit(func() { log.diskFull = false })
+		b.kick(&b.reportLocal)
+		w.pass(time.Minute)
+		w.want("the local start and the reports", []any{log.Tier().LocalStart, len(s.reports)}, "[20 0]")
+
+		w.heal()
+		b.restart()
+		w.pass(time.Minute)
+		w.want("the local start", log.Tier().LocalStart, 0)
+		w.want("the report", <-s.reports, tier.Report{Local: orders.Topic, Request: 7})
+		w.wantStored(0, 10, 20)
+	})
+}

@@ -1,0 +1,16 @@
+package tier
+
+import (
+	"tidemark/internal/model"
+)
+
+// Report is what a broker has the controller record about tiered storage. The broker repeats it until the metadata shows the result.
+type Report struct {
+	// StoreID becomes the ID of the cluster's store, unless that is no longer PreviousStoreID.
+	StoreID         model.UUID `json:"storeId,omitzero"`
+	PreviousStoreID string     `json:"previousStoreId,omitempty"`
+
+	// Local is a topic that is being disabled, and whose replicas on this broker no longer need the store.
+	Local   string       `json:"local,omitempty"`
+	Request model.Offset `json:"request,omitempty"` // from metadata.TierDisabling
+}
