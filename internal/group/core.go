@@ -21,6 +21,7 @@ type Core struct {
 	lastID   uint64
 	skipped  int
 	counters Counters
+	stages   mirrorStages
 	// hiddenShareGroups lists the IDs that shareGroupLoaded left to other groups. A new share group would erase their state.
 	hiddenShareGroups map[string]bool
 	// rebalanced is the function of ObserveRebalances, or nil.

@@ -31,9 +31,31 @@ func (o Offset) bytes(tp model.TopicPartition) int64 {
 	return offsetBytes(tp, o.Metadata) + int64(len(o.Mark().LatestMetadata))
 }
 
+// mirrorStages caches the stages in one image, because they are stored as JSON and every commit needs them.
+type mirrorStages struct {
+	image model.Offset
+	of    map[model.TopicPartition]mirror.Stage // only partitions of mirror topics
+}
+
+func (c *Core) stageOf(tp model.TopicPartition) mirror.Stage {
+	img := c.image()
+	if _, mirrored := img.TopicConfig(tp.Topic)[mirror.TopicConfig]; !mirrored {
+		return mirror.Stage{}
+	}
+	if c.stages.of == nil || c.stages.image != img.Offset {
+		c.stages = mirrorStages{img.Offset, map[model.TopicPartition]mirror.Stage{}}
+	}
+	stage, known := c.stages.of[tp]
+	if !known {
+		stage = mirror.StageOf(img, tp)
+		c.stages.of[tp] = stage
+	}
+	return stage
+}
+
 // markOf returns the mark of a new offset.
 func (c *Core) markOf(o CommitOffset) mirror.OffsetMark {
-	if o.Mark.Origin == mirror.Unmarked && mirror.StageOf(c.image(), o.Partition).ReadOnly() {
+	if o.Mark.Origin == mirror.Unmarked && c.stageOf(o.Partition).ReadOnly() {
 		return mirror.OffsetMark{Origin: mirror.Consumed}
 	}
 	return o.Mark
@@ -54,16 +76,10 @@ func (c *Core) MirrorsChanged(now time.Time) coreio.Effects {
 
 // resolveMirrorOffsets leaves an offset that is being changed to the next retention check.
 func (c *Core) resolveMirrorOffsets(now time.Time) {
-	img, stages := c.image(), map[model.TopicPartition]mirror.Stage{}
 	for _, id := range c.names() {
 		g, changed := c.groups[id], map[model.TopicPartition]Offset{}
 		for tp, o := range g.offsets {
-			stage, known := stages[tp]
-			if !known {
-				stage = mirror.StageOf(img, tp)
-				stages[tp] = stage
-			}
-			if next := o.resolved(stage); next.Mark() != o.Mark() && !g.offsetChanging(tp) {
+			if next := o.resolved(c.stageOf(tp)); next.Mark() != o.Mark() && !g.offsetChanging(tp) {
 				next.CommitTime = now.UnixMilli() // the retention of a copied offset begins at the promotion
 				changed[tp] = next
 			}

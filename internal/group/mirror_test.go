@@ -18,6 +18,7 @@ func (h *harness) setMirror(state mirror.State, createdMs int64) {
 	if state == mirror.Promoted {
 		configs[mirror.PartitionConfig(0)] = mirror.Encode(mirror.Partition{Takeover: &mirror.Takeover{Fork: 5}})
 	}
+	h.img.Offset++
 	h.img.Configs = map[metadata.Resource]map[string]string{{Type: metadata.TopicResource, Name: "a"}: configs}
 }
 

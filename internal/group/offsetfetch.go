@@ -1,9 +1,6 @@
 package group
 
-import (
-	"tidemark/internal/mirror"
-	"tidemark/internal/model"
-)
+import "tidemark/internal/model"
 
 // FetchOffsets requests the committed offsets of a group.
 type FetchOffsets struct {
@@ -45,7 +42,7 @@ func (c *Core) FetchOffsets(r FetchOffsets) ([]PartitionOffset, Code) {
 		case r.RequireStable && (len(g.pendingOffsets[tp]) > 0 || g.inFlightTxn[tp] > 0):
 			out[i].Code = UnstableOffsetCommit
 		case stored && (t == nil || o.belongsTo(t.ID)):
-			stage := mirror.StageOf(c.image(), tp)
+			stage := c.stageOf(tp)
 			if stage.AwaitsFork && !listsAll { // the offset may be beyond the fork; every client retries this error
 				return nil, CoordinatorLoading
 			}
