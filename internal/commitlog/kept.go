@@ -82,6 +82,29 @@ func (l *Log) keep(s *segment, end model.Offset) error {
 	return err
 }
 
+// truncateKept ends the kept segments at an offset, because other records will take the later ones.
+func (l *Log) truncateKept(off model.Offset) error {
+	var beyond []keptSegment
+	l.kept.Lock()
+	l.kept.list = slices.DeleteFunc(l.kept.list, func(k keptSegment) bool {
+		exceeds := k.end > max(off, k.base)
+		if exceeds {
+			beyond, l.kept.bytes = append(beyond, k), l.kept.bytes-k.bytes
+		}
+		return exceeds
+	})
+	l.kept.Unlock()
+	for _, k := range beyond {
+		old := k.name()
+		k.end = max(off, k.base)
+		if err := l.fs.Rename(l.file(old), l.file(k.name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		l.kept.add(k)
+	}
+	return nil
+}
+
 // skipTo empties a log whose next records were deleted before it could fetch them.
 func (l *Log) skipTo(off model.Offset) error {
 	end := l.End()

@@ -71,6 +71,16 @@ func TestKeptSegmentsAreBounded(t *testing.T) {
 	}
 }
 
+func TestTruncatedRecordsAreNotRecovered(t *testing.T) {
+	l, o := keepingLog(t)
+	must(t, l.AdvanceStart(9))
+	_, err := l.TruncateTo(4)
+	must(t, err)
+	if n := remainingRecords(t, o.FS); n != 4 {
+		t.Errorf("%d records are recoverable", n)
+	}
+}
+
 func FuzzKeptName(f *testing.F) {
 	f.Add(keptSegment{base: 8, end: 19, atMs: 1000}.name())
 	f.Fuzz(func(t *testing.T, name string) {

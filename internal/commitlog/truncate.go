@@ -50,7 +50,10 @@ func (l *Log) TruncateTo(off model.Offset) (TruncateInfo, error) {
 		return info, nil
 	}
 	start, flushed, cleaned := l.Start(), l.Flushed(), l.FirstDirty()
-	var err error
+	err := l.truncateKept(off)
+	if err != nil {
+		return TruncateInfo{}, l.fail(err)
+	}
 	// A leader whose log was emptied, or begins further down than ours, sends us below
 	// our own start: there is nothing in front of the cut to keep.
 	if off < l.segments()[0].base || off < l.Start() {

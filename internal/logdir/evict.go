@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"slices"
 	"time"
 
 	"tidemark/internal/commitlog"
@@ -8,27 +9,36 @@ import (
 
 // evictKept removes deleted segments that mirror topics have kept, the oldest first, until it has freed that many bytes.
 // It reports whether it has removed any.
-func (d *Dir) evictKept(bytes int64) (removed bool) {
-	for bytes > 0 {
-		var oldest *commitlog.Log
-		var oldestAt time.Time
-		for r := range d.replicas() {
-			if at, ok := r.P.Log().OldestKept(); ok && (oldest == nil || at.Before(oldestAt)) {
-				oldest, oldestAt = r.P.Log(), at
-			}
-		}
-		if oldest == nil {
-			break
-		}
-		freed, err := oldest.EvictKept()
-		if err != nil {
-			d.ds.cfg.Log.Warn("failed to remove a deleted segment", "dir", oldest.Dir(), "error", err)
-			break
-		}
-		d.ds.cfg.Log.Info("removed a deleted segment of a mirror topic early to free disk space", "dir", oldest.Dir(), "bytes", freed)
-		bytes, removed = bytes-freed, true
+func (d *Dir) evictKept(bytes int64) bool {
+	type candidate struct {
+		log *commitlog.Log
+		at  time.Time
 	}
-	return removed
+	var queue []candidate // oldest first
+	enqueue := func(log *commitlog.Log) {
+		if at, ok := log.OldestKept(); ok {
+			i, _ := slices.BinarySearchFunc(queue, at, func(c candidate, at time.Time) int { return c.at.Compare(at) })
+			queue = slices.Insert(queue, i, candidate{log, at})
+		}
+	}
+	for r := range d.replicas() {
+		enqueue(r.P.Log())
+	}
+	var freed int64
+	for freed < bytes && len(queue) > 0 {
+		log := queue[0].log
+		size, err := log.EvictKept()
+		if err != nil {
+			d.ds.cfg.Log.Warn("failed to remove a deleted segment", "dir", log.Dir(), "error", err)
+			break
+		}
+		freed, queue = freed+size, queue[1:]
+		enqueue(log)
+	}
+	if freed > 0 {
+		d.ds.cfg.Log.Info("removed deleted segments of mirror topics early to free disk space", "dir", d.Path, "bytes", freed)
+	}
+	return freed > 0
 }
 
 // askAfterEviction is ask, but first gives up kept segments if the disk is close to its reserve, or a write has found no space.
