@@ -12,6 +12,7 @@ import (
 // comparison is the progress of proving by content that the log is a prefix of the source's. A source that was restored from
 // a copy of its disks has the same IDs, and reuses both offsets and leader epochs.
 type comparison struct {
+	from    model.Offset
 	next    model.Offset // the first offset that is not compared yet
 	matched bool         // both logs had some record
 	done    bool
@@ -25,7 +26,11 @@ func (c *Copier) beginComparing(l Local) {
 			from = min(from, *end)
 		}
 	}
-	c.phase, c.comparison = comparing, comparison{next: max(from, l.Start)}
+	c.compareFrom(max(from, l.Start))
+}
+
+func (c *Copier) compareFrom(from model.Offset) {
+	c.phase, c.comparison = comparing, comparison{from: from, next: from}
 }
 
 // regressed records that the source has gone back to an offset without a new leader epoch.
@@ -93,7 +98,7 @@ func (c *Copier) compare(f Fetched, l Local, now time.Time) []byte {
 		c.comparison.next, c.comparison.matched = b.NextOffset(), c.comparison.matched || same
 		rest = after
 	}
-	c.endComparing(now)
+	c.endComparing(l, now)
 	return rest
 }
 
@@ -102,14 +107,22 @@ func (c *Copier) compareNothing(f Fetched, l Local, now time.Time) {
 	if f.HighWatermark < l.End {
 		c.failf(NoSourceLeader, now, "the source's high watermark %d is below the mirror's log end offset %d", f.HighWatermark, l.End)
 	} else if c.emptyResponses >= gapResponses { // compaction has removed the batch, and all that follows
-		c.endComparing(now)
+		c.endComparing(l, now)
 	}
 }
 
-func (c *Copier) endComparing(now time.Time) {
-	if c.suspected() && !c.comparison.matched {
+// maxLookback bounds the search for a record that neither cleaner has removed, in offsets.
+const maxLookback = 1 << 16
+
+func (c *Copier) endComparing(l Local, now time.Time) {
+	switch searched := l.End - c.comparison.from; {
+	case c.comparison.matched:
+		c.agree()
+	case c.cfg.Compacted && c.comparison.from > l.Start && searched < maxLookback:
+		c.compareFrom(max(l.End-min(256*searched, maxLookback), l.Start))
+	case c.suspected():
 		c.unproven(now)
-	} else {
+	default: // a mirror that merely lags has no record in common either
 		c.agree()
 	}
 }

@@ -52,6 +52,16 @@ func TestSourceWithAnEarlierEpochCanBeCopiedAgain(t *testing.T) {
 	}
 }
 
+func TestComparisonLooksPastCompactedBatches(t *testing.T) {
+	s := newStory(t, func(s *story) { s.cfg.Compacted = true })
+	s.probe(12)
+	if got := s.fetch(Fetched{HighWatermark: 12, Records: batch(11, 5, "y")}); got != nil || s.next(Fetch).Offset != 0 {
+		t.Fatalf("appends %d bytes without a comparison", len(got))
+	}
+	s.fetch(Fetched{HighWatermark: 12, Records: batch(7, 5, "x"), Own: []record.Batch{batch(7, 5, "a")}})
+	s.want(SourceDiverged)
+}
+
 func FuzzOffsetMark(f *testing.F) {
 	f.Add(OffsetMark{Copied, 7, "note"}.Encode())
 	f.Fuzz(func(t *testing.T, p []byte) {

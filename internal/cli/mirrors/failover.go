@@ -81,7 +81,8 @@ missing here, and transactions that are open are aborted. A transaction can end
 up committed in one partition and aborted in another.
 
 Groups continue at the last consistent cut: the offsets up to which the copy has
-all that they had written. They may process records again, but skip none.
+all that they had written. They may process records again, but skip none, unless
+the plan names them.
 
 The command waits until the topics are writable, and reports the last known lag
 and the aborted transactions. If it is interrupted, run it again.`
@@ -108,8 +109,9 @@ type failoverPlan struct {
 	Problems []report.MirrorProblem `json:"problems,omitempty"`
 	risks
 
-	notes     []string
-	reachable bool
+	notes       []string
+	consumeHere []string // groups whose offsets are not those of the cut
+	reachable   bool
 }
 
 func newFailover(env command.Env) *cobra.Command {
@@ -134,6 +136,7 @@ func planFailover(m *report.Mirror) *failoverPlan {
 	}
 	if m.Sync != nil {
 		p.HeldBy, p.Problems, p.notes = m.Sync.HeldBy, m.Sync.Problems, syncNotes(m.Sync)
+		p.consumeHere = slices.Concat(groupsWith(m.Sync, report.GroupAhead), groupsWith(m.Sync, report.GroupActiveHere))
 	}
 	for _, s := range statuses(m) {
 		if !follows(s.State) {
@@ -210,7 +213,7 @@ func (p *failoverPlan) chooseOffsets(groups []metasync.GroupChoice, latest []str
 	// Until its first cut, a topic can have the offsets of a drill or of an earlier role.
 	all := len(p.Topics) > 0 && (p.maySkip() || p.PendingTopics > 0 || p.OffsetsAgeMs < 0)
 	for _, g := range groups {
-		if all || (g.Behind > 0 && slices.Contains(latest, g.Group)) {
+		if all || slices.Contains(p.consumeHere, g.Group) || (g.Behind > 0 && slices.Contains(latest, g.Group)) {
 			p.GroupsAtRisk = append(p.GroupsAtRisk, g.Group)
 		}
 	}

@@ -42,6 +42,7 @@ func (c *cut) followResets(latest map[string]ops.Commits) {
 }
 
 // forgetPromoted drops what the worker knows of topics that no longer follow. It would be outdated if they follow again.
+// The cut from before a failover stays: after a drill, it is the only position known to be safe until the next cut is reached.
 func (r *round) forgetPromoted() {
 	gone := func(tp partition) bool { return !r.topics[tp.Topic].Follows() }
 	for _, copied := range r.copied {
@@ -50,7 +51,10 @@ func (r *round) forgetPromoted() {
 	for _, c := range r.cuts() {
 		c.settled = slices.DeleteFunc(c.settled, func(name string) bool { return gone(partition{Topic: name}) })
 		for _, commits := range c.offsets {
-			maps.DeleteFunc(commits, func(tp partition, _ ops.Commit) bool { return gone(tp) })
+			maps.DeleteFunc(commits, func(tp partition, _ ops.Commit) bool {
+				t, mirrored := r.topics[tp.Topic]
+				return !mirrored || (gone(tp) && t.Planned)
+			})
 		}
 	}
 }

@@ -116,6 +116,23 @@ func TestOffsetOfAFormerWriterIsReplaced(t *testing.T) {
 	s.source.offsets[orders0], s.local.offsets[orders0] = 2, 9
 	s.round()
 	s.wantOffset(2)
+	s.local.offsets[orders0] = 7 // a consumer that was left behind
+	s.topic("orders", mirror.Draining, 10)
+	s.setState("orders", mirror.Topic{State: mirror.Draining})
+	s.round("promote orders")
+	s.wantOffset(2)
+}
+
+func TestDrillReturnsToThePreviousCut(t *testing.T) {
+	s := newPipelineStory(t)
+	s.process(20)
+	for _, state := range []mirror.State{mirror.Promoted, mirror.Mirroring} {
+		s.setState("orders", mirror.Topic{State: state})
+		s.setState("out", mirror.Topic{State: state})
+		s.mirror.Ended, s.local.offsets[orders0] = state == mirror.Promoted, 20
+		s.round()
+	}
+	s.wantOffset(10)
 }
 
 func TestLagBehindTheOrigin(t *testing.T) {

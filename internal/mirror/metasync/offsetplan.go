@@ -55,6 +55,8 @@ func (g groupState) isProgress(tp partition, log localLog) bool {
 	switch origin := local.Mark.Origin; {
 	case !exists, origin == mirror.Copied, origin == mirror.Inherited:
 		return false
+	case log.final && log.rejoined: // consumers that were left behind here kept committing, while their output was rejected
+		return false
 	case read && local.Offset > sourceEnd.Offset: // only a truncation leaves such an offset
 		return false
 	case known:

@@ -131,7 +131,8 @@ func (r *round) run(ctx context.Context) {
 	}
 	if !follows {
 		r.offsetsCurrent, r.slow.problems, r.slow.withheldACLs = true, nil, 0
-		r.applied, r.pending, r.heldBy, r.behindCut = &cut{at: r.began, complete: true}, nil, nil, nil
+		r.applied = &cut{at: r.began, offsets: r.applied.offsets, complete: true}
+		r.pending, r.heldBy, r.behindCut = nil, nil, nil
 	}
 	if err := r.survey(ctx); err != nil {
 		r.disconnect() // the credentials may have been replaced

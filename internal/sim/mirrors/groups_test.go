@@ -141,12 +141,18 @@ func (s *syncer) checkCommit(id string, commit ops.Commit) {
 		w.hit("inherited offset lowered")
 	case old.by != nil:
 		w.hit("offset lowered")
+	case s.promotesFormerWriter():
 	case s.hasSent[id][old.Offset]: // it cannot be distinguished from the sync's own
 	case !old.promoted && s.round.sourceEnd != nil && old.Offset > s.round.sourceEnd.Offset:
 		w.hit("offset beyond the source's end")
 	default:
 		w.failf("LocalProgressKept: %s rewinds group %s from %+v to %+v", s.b, id, *old, commit)
 	}
+}
+
+func (s *syncer) promotesFormerWriter() bool {
+	t, _ := mirror.TopicOf(s.round.img, tp.Topic)
+	return t.State == mirror.Draining && t.CreatedMs == 0
 }
 
 // checkRound runs after a round without problems.
