@@ -43,6 +43,7 @@ func (a *Admin) ReadBatches(ctx context.Context, t TopicState, partition int32, 
 	f := Fetch{Topic: t.Name, TopicID: t.ID, Partition: partition, Leader: t.Partitions[partition].Leader, Offset: from,
 		MaxBytes: compareFetchBytes}
 	var buffered []byte
+	var highWatermark int64 // that of a new leader can be behind
 	return func() (record.Batch, error) {
 		for fetched := false; f.Offset < to; {
 			b, rest, err := record.Next(buffered)
@@ -57,7 +58,7 @@ func (a *Admin) ReadBatches(ctx context.Context, t TopicState, partition int32, 
 				continue
 			case fetched && len(buffered) > 0:
 				return nil, fmt.Errorf("reading %s-%d at offset %d: %w", f.Topic, partition, f.Offset, err)
-			case fetched && compacted: // a gap at the end of the log
+			case fetched && compacted && highWatermark >= to: // a gap at the end of the log
 				return nil, nil
 			case fetched: // tiered storage returns nothing until the segment has been downloaded
 				select {
@@ -72,7 +73,7 @@ func (a *Admin) ReadBatches(ctx context.Context, t TopicState, partition int32, 
 			if err != nil {
 				return nil, requires(fmt.Errorf("reading %s-%d: %w", f.Topic, partition, err), acl.Read, acl.Topic, f.Topic)
 			}
-			buffered, fetched = p.RecordBatches, true
+			buffered, fetched, highWatermark = p.RecordBatches, true, p.HighWatermark
 		}
 		return nil, nil
 	}

@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -16,7 +17,10 @@ import (
 )
 
 // span is what is left to read of one partition: [next, end).
-type span struct{ next, end int64 }
+type span struct {
+	next, end int64
+	lastEpoch int32 // the leader epoch of the last record, or -1
+}
 
 // bounds tracks the offset range to read from each partition, for consume --exit and --last.
 type bounds struct {
@@ -26,33 +30,34 @@ type bounds struct {
 	back  *tailReader
 	left  map[int32]*span // none is empty after prune
 
+	progress io.Writer // for the reason of a wait
+
 	assignment struct { // this member's partitions
 		sync.Mutex
-		since       time.Time // of the last change, zero before the first
+		since       time.Time // of the last change, zero while this is not a member
 		partitions  map[int32]bool
 		uncommitted map[int32]int64 // start offsets that still have to be committed
 	}
 }
 
-func findBounds(ctx context.Context, cl *kgo.Client, topic string, f consumeFlags) (*bounds, error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	e := &bounds{f: f, topic: topic, adm: kadm.NewClient(cl), left: map[int32]*span{}}
+func findBounds(ctx context.Context, progress io.Writer, cl *kgo.Client, topic string, f consumeFlags) (*bounds, error) {
+	e := &bounds{f: f, topic: topic, adm: kadm.NewClient(cl), left: map[int32]*span{}, progress: progress,
+		back: &tailReader{cl: cl, topic: topic, committed: f.committed()}}
 	e.assignment.partitions, e.assignment.uncommitted = map[int32]bool{}, map[int32]int64{}
-	var err error
-	if e.back, err = newTailReader(ctx, cl, topic, f.committed()); err != nil {
-		return nil, err
-	}
-	end, err := f.endOffsets(ctx, e.adm, topic)
+	var end map[int32]int64
+	err := e.await(ctx, func(ctx context.Context) (err error) {
+		end, err = f.endOffsets(ctx, e.adm, topic)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 	for p, offset := range end {
 		if f.partition < 0 || f.partition == p {
-			e.left[p] = &span{end: offset}
+			e.left[p] = &span{end: offset, lastEpoch: -1}
 		}
 	}
-	return e, e.begin(ctx)
+	return e, e.await(ctx, e.begin)
 }
 
 func (f consumeFlags) endOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
@@ -193,9 +198,12 @@ func (e *bounds) prune(ctx context.Context) error {
 		}
 		if len(tail) == 0 {
 			delete(e.left, p)
-		} else {
-			s.end = tail[0].offset + 1
+			continue
 		}
+		if err := e.checkEpoch(p, tail[0].offset, tail[0].epoch); err != nil {
+			return err
+		}
+		s.end, s.lastEpoch = tail[0].offset+1, tail[0].epoch
 	}
 	return nil
 }
@@ -238,6 +246,14 @@ func (e *bounds) assigned(_ context.Context, _ *kgo.Client, given map[string][]i
 
 func (e *bounds) revoked(_ context.Context, _ *kgo.Client, taken map[string][]int32) {
 	e.change(taken, false)
+}
+
+// lost unsettles the assignment: the partitions have not gone to other members if the coordinator is merely offline.
+func (e *bounds) lost(context.Context, *kgo.Client, map[string][]int32) {
+	e.assignment.Lock()
+	defer e.assignment.Unlock()
+	e.assignment.since = time.Time{}
+	clear(e.assignment.partitions)
 }
 
 func (e *bounds) change(topics map[string][]int32, mine bool) {

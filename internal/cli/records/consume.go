@@ -164,7 +164,7 @@ func (f consumeFlags) reader(opts []kgo.Opt, topic string, until *bounds) (*kgo.
 		}
 		if until != nil {
 			opts = append(opts, kgo.OnPartitionsAssigned(until.assigned), kgo.OnPartitionsRevoked(until.revoked),
-				kgo.OnPartitionsLost(until.revoked))
+				kgo.OnPartitionsLost(until.lost))
 		}
 	case until != nil:
 		opts = append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: until.positions()}))
@@ -265,7 +265,7 @@ func (f consumeFlags) prepare(ctx context.Context, env command.Env, cl *kgo.Clie
 	}
 	f.warnStart(ctx, env, cl, topic)
 	if f.shareGroup == "" && (f.exit || f.last > 0) {
-		return findBounds(ctx, cl, topic, f)
+		return findBounds(ctx, env.Err, cl, topic, f)
 	}
 	return nil, nil
 }

@@ -80,7 +80,7 @@ func (p *printer) poll(ctx context.Context) (kgo.Fetches, error) {
 	default:
 		p.cl.AllowRebalance()
 		if p.until != nil {
-			if err := p.until.refresh(ctx); err != nil || p.until.reached() {
+			if err := p.until.await(ctx, p.until.refresh); err != nil || p.until.reached() {
 				return nil, err
 			}
 		}
@@ -89,7 +89,9 @@ func (p *printer) poll(ctx context.Context) (kgo.Fetches, error) {
 		}
 		return nil, nil
 	}
-	errs := slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool { return p.tolerates(e.Err) })
+	errs := slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool {
+		return p.tolerates(e.Err) || p.until != nil && isInterruption(e.Err)
+	})
 	switch {
 	case len(errs) == 0:
 		return fetches, nil
@@ -139,6 +141,11 @@ func (p *printer) print(ctx context.Context, fetches kgo.Fetches) error {
 		}
 		if p.until != nil && !p.until.wants(r) || p.f.tooEarly(r) {
 			continue
+		}
+		if p.until != nil {
+			if err := p.until.checkEpoch(r.Partition, r.Offset, r.LeaderEpoch); err != nil {
+				return cmp.Or(p.out.Flush(), err)
+			}
 		}
 		selected, err := p.printSelected(ctx, r)
 		if err != nil && ctx.Err() != nil { // a signal interrupted the decoding

@@ -24,11 +24,6 @@ type tailReader struct {
 	leaders   []int32 // by partition
 }
 
-func newTailReader(ctx context.Context, cl *kgo.Client, topic string, committed bool) (*tailReader, error) {
-	b := &tailReader{cl: cl, topic: topic, committed: committed}
-	return b, b.refresh(ctx)
-}
-
 func (b *tailReader) refresh(ctx context.Context) error {
 	req, t := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	t.Topic = &b.topic
@@ -40,6 +35,9 @@ func (b *tailReader) refresh(ctx context.Context) error {
 	for _, t := range resp.Topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			return fmt.Errorf("topic %s: %w", b.topic, err)
+		}
+		if b.id != [16]byte{} && b.id != t.TopicID {
+			return fmt.Errorf("%w: topic %s was deleted and created again", errRecordsLost, b.topic)
 		}
 		b.id, b.leaders = t.TopicID, make([]int32, len(t.Partitions))
 		for _, p := range t.Partitions {
@@ -55,6 +53,7 @@ func (b *tailReader) refresh(ctx context.Context) error {
 type recordPosition struct {
 	offset int64
 	at     time.Time
+	epoch  int32
 }
 
 // last returns the last n records in [from, to), fewer if there are no more,
@@ -64,9 +63,9 @@ func (b *tailReader) last(ctx context.Context, partition int32, from, to int64, 
 		start := max(from, to-step)
 		var found []recordPosition
 		for at := start; at < to; {
-			records, next, err := b.fetch(ctx, partition, at)
+			records, next, err := b.fetch(ctx, partition, at, to)
 			if err != nil {
-				return nil, err
+				return nil, fmt.Errorf("%s-%d: %w", b.topic, partition, err)
 			}
 			for _, r := range records {
 				if r.offset < to {
@@ -74,9 +73,6 @@ func (b *tailReader) last(ctx context.Context, partition int32, from, to int64, 
 				}
 			}
 			found = found[max(0, len(found)-n):]
-			if next <= at { // the log was truncated
-				break
-			}
 			at = next
 		}
 		if len(found) >= n || start == from {
@@ -86,25 +82,19 @@ func (b *tailReader) last(ctx context.Context, partition int32, from, to int64, 
 	return nil, nil
 }
 
-// fetch reads once from an offset on. Next is the offset after what was read, and
-// at itself if there is nothing.
-func (b *tailReader) fetch(ctx context.Context, partition int32, at int64) (records []recordPosition, next int64, err error) {
-	err = ops.Retry(ctx, func() error {
-		records, next, err = b.tryFetch(ctx, partition, at)
-		if kerr.IsRetriable(err) { // the leader may have changed
-			return errors.Join(err, b.refresh(ctx))
-		}
-		return err
-	})
-	return records, next, err
-}
-
-func (b *tailReader) tryFetch(ctx context.Context, partition int32, at int64) ([]recordPosition, int64, error) {
+// fetch reads once from an offset below end. It also returns the offset after what was read, which is above at.
+func (b *tailReader) fetch(ctx context.Context, partition int32, at, end int64) ([]recordPosition, int64, error) {
+	if int(partition) >= len(b.leaders) || b.leaders[partition] < 0 {
+		return nil, at, kerr.LeaderNotAvailable
+	}
 	records, next, err := ops.Fetch{Topic: b.topic, TopicID: b.id, Partition: partition, Leader: b.leaders[partition], Offset: at,
-		MaxBytes: 1 << 20, ReadCommitted: b.committed}.Do(ctx, b.cl)
+		MaxBytes: 1 << 20, ReadCommitted: b.committed}.Below(ctx, b.cl, end)
+	if errors.Is(err, kerr.OffsetOutOfRange) { // not permanent: the next attempt may find that retention has passed it
+		return nil, at, fmt.Errorf("offset %d is no longer in the log: records were deleted or lost", at)
+	}
 	var out []recordPosition
 	for _, r := range records {
-		out = append(out, recordPosition{r.Offset, r.Timestamp})
+		out = append(out, recordPosition{r.Offset, r.Timestamp, r.LeaderEpoch})
 	}
 	return out, next, err
 }

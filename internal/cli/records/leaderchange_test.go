@@ -1,0 +1,181 @@
+package records
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cli/command"
+	"tidemark/internal/model"
+	"tidemark/internal/ops"
+	"tidemark/internal/record"
+)
+
+type fetched = kmsg.FetchResponseTopicPartition
+
+// scriptedLeader serves the offsets 0 to 2 of topic t. script edits the nth Fetch response, counted from 1.
+type scriptedLeader struct {
+	net.Listener
+	policy  string
+	script  func(n int32, offset int64, p *fetched)
+	fetches atomic.Int32
+}
+
+func startLeader(t *testing.T, policy string, script func(int32, int64, *fetched)) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	l := &scriptedLeader{Listener: listener, policy: policy, script: script}
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go l.serve(c)
+		}
+	}()
+	return l.Addr().String()
+}
+
+func (l *scriptedLeader) serve(c net.Conn) {
+	defer c.Close()
+	order := binary.BigEndian
+	for size := uint32(0); binary.Read(c, order, &size) == nil; {
+		p := make([]byte, size)
+		if _, err := io.ReadFull(c, p); err != nil {
+			return
+		}
+		req := kmsg.RequestForKey(int16(order.Uint16(p)))
+		req.SetVersion(int16(order.Uint16(p[2:])))
+		_ = req.ReadFrom(p[10+order.Uint16(p[8:]):]) // only ApiVersions has a flexible header, and its body is unused
+		out := l.respond(req).AppendTo(bytes.Clone(p[4:8]))
+		_, _ = c.Write(append(order.AppendUint32(nil, uint32(len(out))), out...))
+	}
+}
+
+func (l *scriptedLeader) respond(req kmsg.Request) kmsg.Response {
+	resp := req.ResponseKind()
+	switch r := resp.(type) {
+	case *kmsg.ApiVersionsResponse:
+		for key, version := range map[kmsg.Key]int16{kmsg.Produce: 3, kmsg.Fetch: 6, kmsg.ListOffsets: 3, kmsg.Metadata: 5,
+			kmsg.DescribeConfigs: 1, kmsg.ApiVersions: 3} {
+			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(key), MaxVersion: version})
+		}
+	case *kmsg.MetadataResponse:
+		r.Brokers = []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: int32(l.Addr().(*net.TCPAddr).Port)}}
+		r.Topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}
+	case *kmsg.DescribeConfigsResponse:
+		r.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "t",
+			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "cleanup.policy", Value: &l.policy}}}}
+	case *kmsg.ListOffsetsResponse:
+		offset := map[int64]int64{-1: 3}[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
+		r.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}
+	case *kmsg.FetchResponse:
+		offset := req.(*kmsg.FetchRequest).Topics[0].Partitions[0].FetchOffset
+		p := fetched{HighWatermark: 3, LastStableOffset: 3, RecordBatches: batches(offset, 3, 0)}
+		l.script(l.fetches.Add(1), offset, &p)
+		r.Topics = []kmsg.FetchResponseTopic{{Topic: "t", Partitions: []fetched{p}}}
+	}
+	return resp
+}
+
+func batches(from, to int64, epoch model.LeaderEpoch) (out []byte) {
+	for offset := from; offset < to; offset++ {
+		var b record.Builder
+		b.Add(1, nil, fmt.Append(nil, offset))
+		batch := b.Build()
+		batch.Stamp(model.Offset(offset), epoch)
+		out = append(out, batch...)
+	}
+	return out
+}
+
+// firstFetches replaces the first responses with p.
+func firstFetches(count int32, p fetched) func(int32, int64, *fetched) {
+	return func(n int32, _ int64, response *fetched) {
+		if n <= count {
+			*response = p
+		}
+	}
+}
+
+func TestExitAcrossLeaderChanges(t *testing.T) {
+	for name, tt := range map[string]struct {
+		script                func(int32, int64, *fetched)
+		policy, want, failure string
+	}{
+		"high watermark behind": {script: firstFetches(3, fetched{}), policy: "compact", want: "0 1 2"},
+		"stable offset behind":  {script: firstFetches(3, fetched{HighWatermark: 3}), want: "0 1 2"},
+		"segment not ready":     {script: firstFetches(12, fetched{HighWatermark: 3, LastStableOffset: 3}), want: "0 1 2"},
+		"not the leader":        {script: firstFetches(2, fetched{ErrorCode: kerr.NotLeaderForPartition.Code}), want: "0 1 2"},
+		"compacted end": {script: func(_ int32, offset int64, p *fetched) { p.RecordBatches = batches(offset, 2, 0) },
+			policy: "compact", want: "0 1"},
+		"overwritten": {script: func(n int32, offset int64, p *fetched) { p.RecordBatches = batches(offset, 3, model.LeaderEpoch(n)) },
+			failure: "records were lost"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			got, err := consumeAll(t.Context(), startLeader(t, tt.policy, tt.script))
+			if got != tt.want || (err == nil) != (tt.failure == "") || !strings.Contains(fmt.Sprint(err), tt.failure) {
+				t.Errorf("printed %q, %v", got, err)
+			}
+		})
+	}
+}
+
+func consumeAll(ctx context.Context, address string) (string, error) {
+	var out bytes.Buffer
+	c := NewConsume(command.Env{Out: &out, Err: io.Discard})
+	c.SilenceErrors, c.SilenceUsage = true, true
+	c.SetArgs([]string{"t", "--from-beginning", "--exit", "--isolation-level", "read_committed", "--bootstrap-server", address})
+	err := c.ExecuteContext(ctx)
+	return strings.Join(strings.Fields(out.String()), " "), err
+}
+
+func TestExitFailsIfTheRecordsDoNotReturn(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if got, err := consumeAll(ctx, startLeader(t, "delete", firstFetches(1<<30, fetched{}))); err == nil {
+		t.Errorf("printed %q without an error", got)
+	}
+}
+
+// The web console searches with SearchRecords, and mirrors verify reads with ReadBatches.
+func TestOtherReadersAcrossLeaderChanges(t *testing.T) {
+	behind := func() *ops.Admin {
+		cl, err := kgo.NewClient(kgo.SeedBrokers(startLeader(t, "compact", firstFetches(1, fetched{}))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(cl.Close)
+		return ops.NewAdmin(cl)
+	}
+	for _, newestFirst := range []bool{false, true} {
+		admin := behind()
+		search := ops.RecordSearch{Topic: "t", Ranges: []ops.OffsetRange{{To: 3}}, NewestFirst: newestFirst, Limit: 9,
+			Budget: time.Minute, Keep: func(ops.BrowsedRecord) any { return nil }}
+		page, err := admin.SearchRecords(t.Context(), search)
+		if !strings.Contains(fmt.Sprint(err), "a new leader is catching up") {
+			t.Errorf("the search ended with %+v, %v", page, err)
+		}
+		search.Ranges = page.Remaining
+		if page, err = admin.SearchRecords(t.Context(), search); len(page.Matches) != 3 {
+			t.Errorf("the search continued with %+v, %v", page, err)
+		}
+	}
+	topic := ops.TopicState{Name: "t", Partitions: []ops.PartitionState{{}}}
+	if b, err := behind().ReadBatches(t.Context(), topic, 0, 0, 3, true)(); b == nil {
+		t.Errorf("no batch: %v", err)
+	}
+}
