@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -50,7 +51,7 @@ func compileAvro(w *work, files []File) (schema, error) {
 	b := avroBundle{map[string]map[string]any{}, map[string]bool{}}
 	var root any
 	for i, f := range files {
-		v, err := parseJSON([]byte(f.Text))
+		v, err := parseJSON(withoutComments(f.Text))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", cmp.Or(f.Name, "schema"), err)
 		}
@@ -72,8 +73,14 @@ func compileAvro(w *work, files []File) (schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := resolveAvro(lib.Root(), "", map[string]*avroType{})
-	return &avroSchema{lib, t}, err
+	named := map[string]*avroType{}
+	t := resolveAvro(lib.Root(), "", named)
+	for name, used := range named {
+		if used.kind == "" {
+			return nil, fmt.Errorf("unknown type %.200q", name)
+		}
+	}
+	return &avroSchema{lib, t}, nil
 }
 
 // avroName returns the full name of a named type, or "", and the namespace of its contents.
@@ -142,8 +149,8 @@ func (b avroBundle) inline(w *work, v any, namespace string, depth int) (_ any, 
 		}
 		b.defined[full] = true
 		out := map[string]any{}
-		for _, key := range []string{"name", "namespace", "symbols", "size", "logicalType", "precision", "scale"} {
-			if value, ok := v[key]; ok {
+		for _, key := range avroAttributes(v) {
+			if value := v[key]; value != nil {
 				out[key] = value
 			}
 		}
@@ -161,7 +168,41 @@ func (b avroBundle) inline(w *work, v any, namespace string, depth int) (_ any, 
 	return v, nil
 }
 
-func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroType) (_ *avroType, err error) {
+// avroAttributes lists the attributes that define v. Others are custom properties, and an invalid logical type is ignored.
+func avroAttributes(v map[string]any) []string {
+	keys := []string{"name"}
+	switch v["type"] {
+	case "record", "error":
+		keys = append(keys, "namespace")
+	case "enum":
+		keys = append(keys, "namespace", "symbols")
+	case "fixed":
+		keys = append(keys, "namespace", "size")
+	}
+	switch logical, _ := v["logicalType"].(string); {
+	case logical == "decimal" && isValidDecimal(v):
+		keys = append(keys, "logicalType", "precision", "scale")
+	case logical != "decimal" && logical != "":
+		keys = append(keys, "logicalType")
+	}
+	return keys
+}
+
+func isValidDecimal(v map[string]any) bool {
+	integer := func(key string) int64 { // 0 if it is absent, and -1 if it is invalid
+		number, _ := v[key].(json.Number)
+		n, err := number.Int64()
+		if err != nil && v[key] != nil {
+			return -1
+		}
+		return n
+	}
+	precision, scale := integer("precision"), integer("scale")
+	fits := v["type"] != "fixed" || float64(precision) <= math.Log10(2)*float64(8*integer("size")-1)
+	return fits && precision > 0 && scale >= 0 && scale <= precision
+}
+
+func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroType) *avroType {
 	t := &avroType{kind: n.Type, name: n.Type, size: n.Size, scale: n.Scale, symbols: n.Symbols}
 	if n.OkLogicalType() {
 		t.logical = n.LogicalType
@@ -169,32 +210,37 @@ func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroTyp
 	switch n.Type {
 	case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
 	case "array":
-		t.element, err = resolveAvro(n.Items, namespace, named)
+		t.element = resolveAvro(n.Items, namespace, named)
 	case "map":
-		t.element, err = resolveAvro(n.Values, namespace, named)
+		t.element = resolveAvro(n.Values, namespace, named)
 	case "union":
 		t.branches = make([]*avroType, len(n.Branches))
-		for i := 0; i < len(n.Branches) && err == nil; i++ {
-			t.branches[i], err = resolveAvro(&n.Branches[i], namespace, named)
+		for i := range n.Branches {
+			t.branches[i] = resolveAvro(&n.Branches[i], namespace, named)
 		}
 	case "record", "error", "enum", "fixed":
 		t.name, t.kind = qualify(n.Name, n.Namespace), strings.Replace(n.Type, "error", "record", 1)
+		if forward := named[t.name]; forward != nil {
+			*forward = *t
+			t = forward
+		}
 		named[t.name] = t
-		for i := 0; i < len(n.Fields) && err == nil; i++ {
+		for i := range n.Fields {
 			f, field := &n.Fields[i], avroField{name: n.Fields[i].Name}
 			if text, ok := f.Props[defaultProperty].(string); ok {
 				field.hasDefault = true
 				field.fallback, _ = parseJSON([]byte(text)) // written by inline
 			}
-			field.typ, err = resolveAvro(&f.Type, namespaceOf(t.name), named)
+			field.typ = resolveAvro(&f.Type, namespaceOf(t.name), named)
 			t.fields = append(t.fields, field)
 		}
 	default:
 		if t = cmp.Or(named[qualify(n.Type, namespace)], named[strings.TrimPrefix(n.Type, ".")]); t == nil {
-			err = fmt.Errorf("unknown type %.200q", n.Type)
+			t = new(avroType) // its definition may follow
+			named[qualify(n.Type, namespace)] = t
 		}
 	}
-	return t, err
+	return t
 }
 
 func namespaceOf(full string) string { return full[:max(strings.LastIndexByte(full, '.'), 0)] }

@@ -65,7 +65,32 @@ func (t *avroType) native(w *work, v any, depth int) (_ any, err error) {
 	case t.logical == "duration" && isObject:
 		return nativeDuration(object)
 	}
-	return t.nativeScalar(v, w.inDefault)
+	out, err := t.nativeScalar(v, w.inDefault)
+	if err != nil && !w.exact {
+		if standard, ok := t.respell(v); ok {
+			return t.nativeScalar(standard, w.inDefault)
+		}
+	}
+	return out, err
+}
+
+// respell returns the standard form of a scalar that has another unambiguous spelling.
+func (t *avroType) respell(v any) (any, bool) {
+	text, isString := v.(string)
+	if number, ok := v.(json.Number); ok {
+		text = string(number)
+	}
+	switch clock, isTime := avroTimeOf(t.logical); {
+	case isTime && isString: // digits in quotes could be a count or a date such as 20250301
+		return standardTime(text, clock.layout)
+	case t.kind == "boolean":
+		return standardBool(text)
+	case t.kind == "int" || t.kind == "long":
+		return standardInteger(text)
+	case t.kind == "float" || t.kind == "double" || strings.HasSuffix(t.logical, "decimal"):
+		return standardNumber(text)
+	}
+	return nil, false
 }
 
 // fieldError has the path to a value.
@@ -113,8 +138,37 @@ func (t *avroType) nativeRecord(w *work, object map[string]any, depth int) (_ an
 
 func isAvroNull(t *avroType) bool { return t.kind == "null" }
 
-// nativeUnion takes {"branch": value}, or else the first branch that fits.
+// nativeUnion accepts other spellings only where the branch is certain: "42" must stay a string in ["long", "string"].
 func (t *avroType) nativeUnion(w *work, v any, depth int) (any, error) {
+	outer := w.exact
+	w.exact = outer || t.isTagged()
+	out, err := t.firstBranch(w, v, depth)
+	w.exact = outer
+	object, _ := v.(map[string]any)
+	if err == nil || w.exact || len(object) != 1 {
+		return out, err
+	}
+	var named []*avroType
+	for name, inner := range object {
+		v = inner
+		for _, b := range t.branches {
+			if b.name == name || b.name[strings.LastIndexByte(b.name, '.')+1:] == name {
+				named = append(named, b)
+			}
+		}
+	}
+	if len(named) != 1 {
+		return nil, err
+	}
+	out, err = named[0].native(w, v, depth)
+	if err != nil || isAvroNull(named[0]) {
+		return nil, err
+	}
+	return map[string]any{named[0].name: out}, nil
+}
+
+// firstBranch takes {"branch": value}, or else the first branch that fits.
+func (t *avroType) firstBranch(w *work, v any, depth int) (any, error) {
 	if v == nil && slices.ContainsFunc(t.branches, isAvroNull) {
 		return nil, nil
 	}

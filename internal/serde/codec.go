@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -18,7 +19,7 @@ type Codec struct {
 
 	mu struct {
 		sync.Mutex
-		cache  map[any]entry // by schema ID or by the hash of the files
+		cache  map[any]entry // by schemaKey or by the hash of the files
 		bytes  int64
 		expiry *time.Timer
 	}
@@ -105,18 +106,42 @@ func (c *Codec) load(ctx context.Context, key any, read func() (source, error)) 
 		s, cost, err = src.compile(ctx, c.limits)
 	}
 	if _, retry := errors.AsType[temporary](err); !retry && ctx.Err() == nil {
-		c.store(key, entry{s, err, time.Now().Add(errorAge)}, max(cost, entryBytes))
+		c.store(key, entry{s, err, time.Now().Add(errorAge)}, max(cost, entryBytes)+int64(len(fmt.Sprint(key))))
 	}
 	return s, err
 }
 
 var errNoRegistry = errors.New("no schema registry is configured")
 
-func (c *Codec) schemaByID(ctx context.Context, id int32) (schema, error) {
+// schemaKey identifies a registry's schema. The ID alone does not: each context assigns its own.
+type schemaKey struct {
+	subject string
+	id      int32
+}
+
+func (c *Codec) schemaByID(ctx context.Context, subject string, id int32) (schema, error) {
 	if c.registry == nil {
 		return nil, errNoRegistry
 	}
-	return c.load(ctx, id, func() (source, error) { return c.registry.source(ctx, id, c.limits.Schemas) })
+	return c.load(ctx, schemaKey{subject, id}, func() (source, error) {
+		root, err := c.registry.byID(ctx, subject, id, c.limits.Schemas)
+		if err != nil {
+			return source{}, err
+		}
+		return c.registry.source(ctx, root, c.limits.Schemas)
+	})
+}
+
+// latestSchema compiles the text that the subject has, so no other context's schema can take its place.
+func (c *Codec) latestSchema(ctx context.Context, subject string) (schema, int32, error) {
+	root, err := c.registry.latest(ctx, subject, c.limits.Schemas)
+	if err != nil {
+		return nil, 0, err
+	}
+	s, err := c.load(ctx, schemaKey{root.Subject, root.ID}, func() (source, error) {
+		return c.registry.source(ctx, root, c.limits.Schemas)
+	})
+	return s, root.ID, err
 }
 
 func (c *Codec) schemaOfFiles(ctx context.Context, files []File) (schema, error) {
@@ -141,9 +166,13 @@ type Choice struct {
 	// Files are a schema, followed by the schemas that it refers to. Without them the schema is the registry's.
 	Files   []File `json:"files,omitempty"`
 	Message string `json:"message,omitempty"` // of a Protobuf schema; default: as the record says, or the first
-	// SchemaID or the latest version of Subject selects the schema for encoding.
+	// SchemaID or the latest version of Subject selects the schema for encoding. For decoding, Subject selects the context.
 	SchemaID int32  `json:"schemaId,omitempty"`
 	Subject  string `json:"subject,omitempty"`
+}
+
+func (ch Choice) subject(topic string, part Part) string {
+	return cmp.Or(ch.Subject, topic+"-"+string(part))
 }
 
 func (ch Choice) format() (Format, error) {

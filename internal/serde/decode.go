@@ -45,6 +45,7 @@ const (
 type Decoder struct {
 	codec   *Codec
 	topic   string
+	subject string
 	part    Part
 	format  Format
 	schema  schema // of the files, if any
@@ -53,7 +54,7 @@ type Decoder struct {
 
 // NewDecoder fails if the choice is invalid, but does not contact the registry.
 func (c *Codec) NewDecoder(ctx context.Context, topic string, part Part, ch Choice) (d *Decoder, err error) {
-	d = &Decoder{codec: c, topic: topic, part: part, message: ch.Message}
+	d = &Decoder{codec: c, topic: topic, subject: ch.subject(topic, part), part: part, message: ch.Message}
 	if d.format, err = ch.format(); err != nil {
 		return nil, err
 	}
@@ -124,7 +125,7 @@ func (d *Decoder) withSchema(ctx context.Context, p []byte) (out Decoded, err er
 		return out, errNoHeader
 	}
 	if s == nil {
-		if s, err = d.codec.schemaByID(ctx, id); err != nil {
+		if s, err = d.codec.schemaByID(ctx, d.subject, id); err != nil {
 			return Decoded{SchemaID: id}, err
 		}
 	}

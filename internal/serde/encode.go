@@ -39,14 +39,13 @@ func (c *Codec) NewEncoder(ctx context.Context, topic string, part Part, ch Choi
 		e.schema, err = c.schemaOfFiles(ctx, ch.Files)
 	case c.registry == nil:
 		return nil, fmt.Errorf("%w, and no schema file is given", errNoRegistry)
-	default:
-		if e.SchemaID == 0 {
-			subject := cmp.Or(ch.Subject, topic+"-"+string(part))
-			if e.SchemaID, err = c.registry.latestID(ctx, subject, c.limits.Schemas); err != nil {
-				return nil, fmt.Errorf("subject %.300q: %w", subject, err)
-			}
+	case ch.SchemaID == 0:
+		subject := ch.subject(topic, part)
+		if e.schema, e.SchemaID, err = c.latestSchema(ctx, subject); err != nil {
+			err = fmt.Errorf("subject %.300q: %w", subject, err)
 		}
-		if e.schema, err = c.schemaByID(ctx, e.SchemaID); err != nil {
+	default:
+		if e.schema, err = c.schemaByID(ctx, ch.subject(topic, part), e.SchemaID); err != nil {
 			err = fmt.Errorf("schema ID %d: %w", e.SchemaID, err)
 		}
 	}

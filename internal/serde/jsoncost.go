@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"regexp/syntax"
 	"strconv"
+	"strings"
 
 	"github.com/google/jsonschema-go/jsonschema"
 
@@ -86,7 +87,8 @@ func sizeOf(v any) int {
 // regexpSize estimates the instructions of a compiled expression. It is 0 for an invalid one, which the library reports.
 func regexpSize(expression string) int {
 	const huge = 1 << 30
-	if pattern.Cost(expression) > 8<<20 { // parsing expands character classes
+	// Parsing expands character classes, but not repetitions, for which Cost assumes the worst. They are counted below.
+	if pattern.Cost(strings.ReplaceAll(expression, "{", " ")) > 8<<20 {
 		return huge
 	}
 	re, err := syntax.Parse(expression, syntax.Perl)

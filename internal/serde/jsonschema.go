@@ -56,10 +56,13 @@ func (s *jsonSchema) bundle(w *work, files []File) (err error) {
 		if err := w.chargeJSON([]byte(f.Text), 4*valueBytes); err != nil {
 			return err
 		}
-		if _, err := parseJSON([]byte(f.Text)); err != nil {
+		tree, err := parseJSON([]byte(f.Text))
+		if err != nil {
 			return err
 		}
-		if err := json.Unmarshal([]byte(f.Text), doc); err != nil {
+		modernize(tree)
+		text, _ := json.Marshal(tree) // it was parsed
+		if err := json.Unmarshal(text, doc); err != nil {
 			return err
 		}
 		if i == 0 && !strings.Contains(doc.Schema, "/draft/20") { // registries default to draft 7
@@ -97,6 +100,9 @@ func (s *jsonSchema) bundle(w *work, files []File) (err error) {
 	return err
 }
 
+// movedDef prefixes the names that index moves from $defs to definitions.
+const movedDef = "$defs:"
+
 func (s *jsonSchema) index(w *work, sub *jsonschema.Schema, pointer string, base *url.URL, byURL map[string]*jsonschema.Schema) error {
 	id, anchor, _ := strings.Cut(sub.ID, "#")
 	if u, err := base.Parse(id); id != "" && err == nil {
@@ -108,6 +114,12 @@ func (s *jsonSchema) index(w *work, sub *jsonschema.Schema, pointer string, base
 		}
 	}
 	sub.ID, sub.Anchor, sub.DynamicAnchor, sub.Schema, sub.Vocabulary = "", "", "", "", nil
+	if sub.Definitions != nil { // the library rejects a schema that has both
+		for name, def := range sub.Defs {
+			sub.Definitions[movedDef+name] = def
+		}
+		sub.Defs = nil
+	}
 	if m := sub.MultipleOf; m != nil && *m != math.Trunc(*m) { // the library would reject 19.99 as a multiple of 0.01
 		sub.MultipleOf = nil
 	}
@@ -143,7 +155,8 @@ func (s *jsonSchema) find(base *url.URL, ref string, byURL, byPointer map[string
 	case doc == nil || fragment == "":
 		return doc
 	case fragment[0] == '/':
-		return byPointer[s.nodes[doc].pointer+fragment]
+		moved := strings.Replace(fragment, "/$defs/", "/definitions/"+movedDef, 1)
+		return cmp.Or(byPointer[s.nodes[doc].pointer+fragment], byPointer[s.nodes[doc].pointer+moved])
 	default:
 		return byURL[s.nodes[doc].base.String()+"#"+fragment]
 	}

@@ -44,6 +44,7 @@ type work struct {
 	limit, used int64
 	calls       int
 	inDefault   bool  // an Avro default is being converted
+	exact       bool  // the spelling of an Avro value selects a union's branch
 	err         error // once set, it stays
 }
 

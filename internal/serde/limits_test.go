@@ -158,7 +158,7 @@ func FuzzRecords(f *testing.F) {
 	}
 	c := newCodec(f)
 	for _, s := range schemas {
-		_, _ = c.schemaByID(f.Context(), s.ID)
+		_, _ = c.schemaByID(f.Context(), "orders-value", s.ID)
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte, where string) {
 		if id, _, ok := cutHeader(value); ok && int(id) > len(schemas) {
@@ -179,6 +179,9 @@ func FuzzSchemas(f *testing.F) {
 	for _, s := range schemas {
 		f.Add(s.Text, `{"name":"pen","count":1}`, unhex("0670656e54"))
 	}
+	f.Add("/* a */ \"long\" // b", `"+1e3"`, unhex("02"))
+	f.Add(generatedProto, `{"tags":[{"key":"a"}],"at":"2025-03-01 12:00+02"}`, unhex("0a00"))
+	f.Add(`{"minimum":1,"exclusiveMinimum":true,"pattern":"\\u0041"}`, `2`, unhex("32"))
 	f.Add(`{"type":"record","name":"R","fields":[{"name":"a","type":{"type":"map","values":["null","R",{"type":"int","logicalType":"date"},
 		{"type":"bytes","logicalType":"decimal","precision":5,"scale":1}]}}]}`, `{"a":{"b":1.5,"c":{"a":{}}}}`, unhex("0202610000"))
 	f.Fuzz(func(t *testing.T, text, input string, data []byte) {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
@@ -59,10 +60,11 @@ func cutIndexes(p []byte) (indexes []int64, rest []byte, err error) {
 	return nil, nil, errors.New("invalid message indexes")
 }
 
-// declared leaves out the entries of maps, which the text of a schema does not have and indexes do not count.
+// declared leaves out the map entries that the text of a schema does not spell out, which indexes do not count.
 func declared(list protoreflect.MessageDescriptors) (out []protoreflect.MessageDescriptor) {
 	for i := range list.Len() {
-		if !list.Get(i).IsMapEntry() {
+		options, _ := list.Get(i).Options().(*descriptorpb.MessageOptions)
+		if !list.Get(i).IsMapEntry() || hasMapEntryOption(options) {
 			out = append(out, list.Get(i))
 		}
 	}
@@ -174,8 +176,7 @@ func (s *protoSchema) encode(w *work, text []byte, framed bool, name string) (ou
 		return nil, err
 	}
 	m := dynamicpb.NewMessage(d)
-	strict := protoTypes{Types: s.types.Types}
-	if err := (protojson.UnmarshalOptions{Resolver: strict, RecursionLimit: depthMax}).Unmarshal(text, m); err != nil {
+	if err := s.unmarshalJSON(w, text, m); err != nil {
 		if len(s.missing) > 0 {
 			err = fmt.Errorf("%w; types from missing imports are bytes: %.200s", err, strings.Join(s.missing, ", "))
 		}

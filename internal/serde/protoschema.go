@@ -21,6 +21,7 @@ import (
 
 	// The well-known types, which schemas import without a reference.
 	_ "google.golang.org/protobuf/types/known/anypb"
+	_ "google.golang.org/protobuf/types/known/apipb"
 	_ "google.golang.org/protobuf/types/known/durationpb"
 	_ "google.golang.org/protobuf/types/known/fieldmaskpb"
 	_ "google.golang.org/protobuf/types/known/structpb"
@@ -201,6 +202,7 @@ func (l *protoLinker) prepare(messages []*descriptorpb.DescriptorProto, enums []
 	}
 	for _, m := range messages {
 		m.Extension = slices.DeleteFunc(m.Extension, isCustomOption)
+		restoreMaps(m)
 		applyOptions(m.Options, m.Options.GetUninterpretedOption())
 		for _, f := range m.Field {
 			for _, o := range f.Options.GetUninterpretedOption() {
@@ -227,6 +229,8 @@ func applyOptions(options proto.Message, written []*descriptorpb.UninterpretedOp
 		case slices.ContainsFunc(o.Name, (*descriptorpb.UninterpretedOption_NamePart).GetIsExtension):
 		case len(o.Name) == 1 && (first == "packed" || first == "allow_alias"):
 			text = first + ":" + o.GetIdentifierValue()
+		case len(o.Name) == 1 && first == "features":
+			text = "features{" + o.GetAggregateValue() + "}"
 		case len(o.Name) == 2 && first == "features":
 			text = "features{" + o.Name[1].GetNamePart() + ":" + o.GetIdentifierValue() + "}"
 		}

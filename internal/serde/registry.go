@@ -74,15 +74,30 @@ func (r *Registry) URL() string {
 // registered is a schema in a response.
 type registered struct {
 	ID         int32
+	Subject    string
 	Schema     string
 	SchemaType string
-	References []struct {
-		Name, Subject string
-		Version       int32
+	References []reference
+}
+
+type reference struct {
+	Name, Subject string
+	Version       int32
+	parent        string // the subject that has this reference
+}
+
+// references returns the references with their parent, whose context they inherit.
+func (s registered) references() []reference {
+	for i := range s.References {
+		s.References[i].parent = s.Subject
 	}
+	return s.References
 }
 
 var errNotFound = errors.New("not found in the schema registry")
+
+// denied is a response with HTTP 401 or 403.
+type denied struct{ error }
 
 // get reads a schema that may take limit bytes to compile.
 func (r *Registry) get(ctx context.Context, path string, limit int64) (s registered, err error) {
@@ -123,7 +138,7 @@ func (r *Registry) getFrom(ctx context.Context, base *url.URL, path string, limi
 		return s, false, errNotFound
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return s, status == http.StatusUnauthorized,
-			fmt.Errorf("the schema registry at %s responded with HTTP %d; check basic.auth.user.info", base.Host, status)
+			denied{fmt.Errorf("the schema registry at %s responded with HTTP %d; check basic.auth.user.info", base.Host, status)}
 	case status/100 == 3:
 		return s, true, fmt.Errorf("the schema registry at %s responded with a redirect; configure the final URL", base.Host)
 	case status != http.StatusOK:
@@ -143,23 +158,53 @@ func (r *Registry) version(ctx context.Context, subject, version string, limit i
 	if subject == "" || subject == "." || subject == ".." { // would name another resource
 		return registered{}, errNotFound
 	}
-	return r.get(ctx, "/subjects/"+url.PathEscape(subject)+"/versions/"+version, limit)
+	s, err := r.get(ctx, "/subjects/"+url.PathEscape(subject)+"/versions/"+version, limit)
+	s.Subject = inContextOf(subject, cmp.Or(s.Subject, subject))
+	return s, err
 }
 
-func (r *Registry) latestID(ctx context.Context, subject string, limit int64) (int32, error) {
+func (r *Registry) latest(ctx context.Context, subject string, limit int64) (registered, error) {
 	s, err := r.version(ctx, subject, "latest", limit)
 	if err == nil && s.ID <= 0 {
 		err = errors.New("the schema registry returned no schema ID")
 	}
-	return s.ID, err
+	return s, err
 }
 
-// source reads a schema and its references. A reference's name is only a label: it is never fetched.
-func (r *Registry) source(ctx context.Context, id int32, limit int64) (source, error) {
-	root, err := r.get(ctx, fmt.Sprint("/schemas/ids/", id), limit)
-	if err != nil {
-		return source{}, err
+// byID reads a schema. An ID is unique only within a context, which the registry derives from the subject.
+func (r *Registry) byID(ctx context.Context, subject string, id int32, limit int64) (registered, error) {
+	path := fmt.Sprint("/schemas/ids/", id)
+	s, err := r.get(ctx, path+"?subject="+url.QueryEscape(subject), limit)
+	_, forbidden := errors.AsType[denied](err)
+	if forbidden || errors.Is(err, errNotFound) { // with another naming strategy, the schema has another subject
+		if prefix := contextOf(subject); prefix != "" {
+			path += "?subject=" + url.QueryEscape(prefix)
+		}
+		s, err = r.get(ctx, path, limit)
 	}
+	s.Subject = inContextOf(subject, s.Subject)
+	return s, err
+}
+
+// contextOf returns the prefix ":.CONTEXT:" of a qualified subject, and otherwise "".
+func contextOf(subject string) string {
+	if !strings.HasPrefix(subject, ":.") {
+		return ""
+	}
+	name, _, _ := strings.Cut(subject[1:], ":")
+	return ":" + name + ":"
+}
+
+// inContextOf qualifies a subject with the context of parent, unless it has its own.
+func inContextOf(parent, subject string) string {
+	if contextOf(subject) != "" {
+		return subject
+	}
+	return contextOf(parent) + subject
+}
+
+// source reads the references of a schema. A reference's name is only a label: it is never fetched.
+func (r *Registry) source(ctx context.Context, root registered, limit int64) (source, error) {
 	out := source{files: []File{{Text: root.Schema}}}
 	switch kind := cmp.Or(root.SchemaType, "AVRO"); kind {
 	case "AVRO":
@@ -172,7 +217,7 @@ func (r *Registry) source(ctx context.Context, id int32, limit int64) (source, e
 		return out, fmt.Errorf("unsupported schema type %.40q", kind)
 	}
 	seen := map[string]bool{}
-	for queue := root.References; len(queue) > 0; queue = queue[1:] {
+	for queue := root.references(); len(queue) > 0; queue = queue[1:] {
 		ref := queue[0]
 		if seen[ref.Name] {
 			continue
@@ -180,12 +225,13 @@ func (r *Registry) source(ctx context.Context, id int32, limit int64) (source, e
 		if seen[ref.Name] = true; len(seen) > referencesMax || len(queue) > 50*referencesMax {
 			return out, fmt.Errorf("the schema has more than %d references", referencesMax)
 		}
+		ref.Subject = inContextOf(ref.parent, ref.Subject)
 		// A soft-deleted version still describes the records that were written with it.
 		s, err := r.version(ctx, ref.Subject, fmt.Sprint(ref.Version, "?deleted=true"), limit)
 		if err != nil {
 			return out, fmt.Errorf("reference to version %d of subject %.200q: %w", ref.Version, ref.Subject, err)
 		}
-		out.files, queue = append(out.files, File{ref.Name, s.Schema}), append(queue, s.References...)
+		out.files, queue = append(out.files, File{ref.Name, s.Schema}), append(queue, s.references()...)
 		if out.cost() > limit {
 			return out, errSchemaSize(limit)
 		}

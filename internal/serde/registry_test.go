@@ -23,10 +23,11 @@ func TestSchemasAndTheirAbsenceAreCached(t *testing.T) {
 		decode(t, c, auto, unhex("00 00000004 00"))
 	}
 	decode(t, c, auto, unhex("00 00000063 00"))
-	if _, cached := c.mu.cache[int32(99)]; !cached {
+	if _, cached := c.mu.cache[schemaKey{"orders-value", 99}]; !cached {
 		t.Error("an unknown ID is requested for each record")
 	}
-	if got := strings.Join(r.Requests(), " "); got != "/schemas/ids/1 /schemas/ids/4 /subjects/a%2Fmoney/versions/1 /schemas/ids/99" {
+	const want = "/schemas/ids/1 /schemas/ids/4 /subjects/a%2Fmoney/versions/1 /schemas/ids/99 /schemas/ids/99"
+	if got := strings.Join(r.Requests(), " "); got != want {
 		t.Error(got)
 	}
 }

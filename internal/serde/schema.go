@@ -39,7 +39,7 @@ func FormatOf(f File) Format {
 	case ".proto":
 		return Protobuf
 	}
-	text := strings.TrimSpace(strings.TrimPrefix(f.Text, byteOrderMark))
+	text := strings.TrimSpace(string(withoutComments(strings.TrimPrefix(f.Text, byteOrderMark))))
 	var top struct {
 		Schema                string `json:"$schema"`
 		Type, Fields, Symbols json.RawMessage

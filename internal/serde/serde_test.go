@@ -205,7 +205,7 @@ func TestEncodingKeepsNumbers(t *testing.T) {
 	for _, tt := range []struct{ file, schema, input, want string }{ // want is "" for a rejection
 		{"a.avsc", decimal, `"1.5"`, `1.50`},
 		{"a.avsc", decimal, `"1,5"`, ""},
-		{"a.avsc", decimal, `"+1.5"`, ""},
+		{"a.avsc", decimal, `"+1.5"`, `1.50`},
 		{"a.avsc", `{"type":"record","name":"R","fields":[{"name":"d","default":"2","type":` + decimal + `}]}`, `{}`, `{"d":0.50}`},
 		{"a.avsc", `["null","double","long"]`, `9007199254740993`, `{"long":9007199254740993}`},
 		{"a.avsc", `["float","double"]`, `0.123456789012`, `{"double":0.123456789012}`},

@@ -54,6 +54,9 @@ func (f *formatFlags) add(c *cobra.Command, producing bool) {
 			c.Flags().Int32Var(&p.SchemaID, name+"-schema-id", 0, "encode "+name+"s with the registry's schema of this `ID`")
 			c.Flags().StringVar(&p.Subject, name+"-subject", "",
 				"encode "+name+"s with the latest schema of this `SUBJECT` (default TOPIC-"+name+")")
+		} else {
+			c.Flags().StringVar(&p.Subject, name+"-subject", "",
+				"look up the schema IDs of "+name+"s in the context of this `SUBJECT` (default TOPIC-"+name+")")
 		}
 	}
 }
