@@ -46,7 +46,7 @@ func (e *bounds) await(ctx context.Context, try func(context.Context) error) err
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return ctx.Err()
 			}
-			return fmt.Errorf("no leader returned the remaining records within %v; run tidemark explain: %w", leaderWait, cause)
+			return fmt.Errorf("no leader was ready within %v; run tidemark explain: %w", leaderWait, cause)
 		case <-time.After(leaderPause):
 		}
 		if !reported && time.Since(began) >= client.StallTimeout {

@@ -167,7 +167,12 @@ func (p *printer) print(ctx context.Context, fetches kgo.Fetches) error {
 	}
 	ctx, cancel := command.Outlive(ctx, time.Second)
 	defer cancel()
-	if err := p.cl.CommitRecords(ctx, printed...); err != nil && !p.tolerates(err) {
+	commit := func(ctx context.Context) error { return p.cl.CommitRecords(ctx, printed...) }
+	err := commit(ctx)
+	if err != nil && p.until != nil && !isPermanent(err) { // the restarting broker may also be the coordinator
+		err = p.until.await(ctx, commit)
+	}
+	if err != nil && !p.tolerates(err) {
 		return fmt.Errorf("committing offsets of group %s: %w", p.f.group, err)
 	}
 	return nil
