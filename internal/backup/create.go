@@ -64,6 +64,10 @@ type run struct {
 	inventory  inventory
 	leaderWait leaderWait
 
+	// The state of a group that cannot be read is carried over from these. Older offsets skip nothing.
+	baseShares  map[origin][]GroupOffset
+	baseConfigs GroupConfigs
+
 	// mu guards the Partitions and Warnings of the manifest while copiers run.
 	mu struct {
 		sync.Mutex
@@ -263,6 +267,7 @@ func (r *run) findBases(ctx context.Context, o CreateOptions) error {
 	if m.ID = newID(m.Started, entries); err != nil || len(entries) == 0 {
 		return err
 	}
+	r.baseShares, r.baseConfigs = map[origin][]GroupOffset{}, GroupConfigs{}
 	wanted := map[string]*Topic{}
 	for i := range m.Topics {
 		wanted[m.Topics[i].Name] = &m.Topics[i]
@@ -278,6 +283,7 @@ func (r *run) findBases(ctx context.Context, o CreateOptions) error {
 			return fmt.Errorf("%s holds backups of cluster %s, but this is cluster %s; use another location",
 				r.location.Store, base.ClusterID, m.ClusterID)
 		}
+		r.rememberGroups(base)
 		for _, old := range base.Topics {
 			t := wanted[old.Name]
 			delete(wanted, old.Name)
@@ -289,7 +295,7 @@ func (r *run) findBases(ctx context.Context, o CreateOptions) error {
 				}
 			}
 		}
-		if len(wanted) == 0 || o.Full {
+		if len(wanted) == 0 {
 			break
 		}
 	}

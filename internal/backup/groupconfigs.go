@@ -54,7 +54,8 @@ func (r *run) readGroupConfigs(ctx context.Context) error {
 	return each(ctx, r.location, requests, names, func(ctx context.Context, _ *reader, id string) error {
 		overrides, err := groupOverrides(ctx, r.admin, id)
 		if err != nil && !errors.Is(err, kerr.InvalidRequest) { // Kafka before 4.0 has no group configs
-			r.warnf("the configs of group %s are not in the backup: %v", id, err)
+			r.warnf("group %s has only the configs of the previous backup, if any: %v", id, err)
+			overrides = r.baseConfigs[id]
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()

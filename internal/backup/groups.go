@@ -51,7 +51,7 @@ func (r *run) readGroups(ctx context.Context, o CreateOptions) error {
 	}
 	err = each(ctx, r.location, requests, groups.Groups(), func(ctx context.Context, _ *reader, id string) error {
 		if groups[id].ProtocolType == "share" {
-			r.readShareGroup(ctx, id, topics)
+			r.readShareGroup(ctx, id)
 			return nil
 		}
 		offsets, err := fetchOffsets(ctx, r.admin, id)

@@ -129,7 +129,7 @@ func (l Location) open(ctx context.Context, id string, allowPartial bool) (m *Ma
 	}
 	allowPartial = allowPartial || !slices.ContainsFunc(all, func(e entry) bool { return e.complete })
 	for i, e := range all {
-		if id != "" && e.id != id || !e.complete && !allowPartial {
+		if id != "" && e.id != id || !e.complete && len(warnings) > 0 {
 			continue
 		}
 		m, err := l.loadFinished(ctx, e)
@@ -140,7 +140,10 @@ func (l Location) open(ctx context.Context, id string, allowPartial bool) (m *Ma
 			return nil, nil, fmt.Errorf("backup %s is incomplete: it is still running or was interrupted; choose a complete one", id)
 		case m == nil:
 			continue
-		case i > 0 && id == "":
+		case m.Partial && !allowPartial:
+			warnings = append(warnings, fmt.Sprintf("a restore also reads the newer, partial backup; verify it with --backup %s", e.id))
+			continue
+		case i > 0 && id == "" && len(warnings) == 0:
 			warnings = append(warnings, fmt.Sprintf("the newest backup, %s, is incomplete; using %s", all[0].id, e.id))
 		}
 		return m, warnings, nil

@@ -233,7 +233,7 @@ func (p *Plan) planPartition(ctx context.Context, r *reader, w *target) error {
 	switch {
 	case errors.Is(err, errDiffers):
 		p.rejectf("%v has another history than the backup: %v; choose another --backup, or %s", w, err, w.remedy())
-	case errors.Is(err, errOtherRecords) && recovered:
+	case errors.Is(err, errOtherRecords) && w.plan.holdsBucket:
 		p.rejectf("%v %v; %s", w, err, w.remedy())
 	case errors.Is(err, errOtherRecords):
 		p.rejectf("%v %v; restore under another name with --rename, or delete the topic", w, err)

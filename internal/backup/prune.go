@@ -21,30 +21,41 @@ type Prune struct {
 	location Location
 	seen     map[entry]bool
 	unused   inventory
+	corrupt  []string // chunks that failed their checksum
 }
 
 // PrunedBackup is the decision about one backup.
 type PrunedBackup struct {
-	ID     string `json:"id"`
-	State  string `json:"state"`
-	Delete bool   `json:"delete"`
-	Reason string `json:"reason,omitempty"` // why it is kept
+	ID      string `json:"id"`
+	State   string `json:"state"`
+	Delete  bool   `json:"delete"`
+	Reason  string `json:"reason,omitempty"` // why it is kept
+	Corrupt bool   `json:"corrupt,omitempty"`
 }
 
 var chunkFile = regexp.MustCompile(`^` + chunkDir + `(` + idPattern + `)/\d+\.chunk(\` + corruptSuffix + `)?$`)
 
 // PlanPrune decides which backups and chunks to delete. It fails if a manifest is unreadable, because its chunks are unknown.
 func (l Location) PlanPrune(ctx context.Context, r Retention, load Load, now time.Time) (*Prune, error) {
+	// Reading the last copies can only keep more, so it is needed only if something would be deleted.
+	p, err := l.planPrune(ctx, &keeper{Retention: r, location: l, load: load, now: now})
+	if err != nil || !slices.ContainsFunc(p.Backups, func(b PrunedBackup) bool { return b.Delete }) {
+		return p, err
+	}
+	load.Meter.begin("verifying the last copies", 0)
+	return l.planPrune(ctx, &keeper{Retention: r, location: l, load: load, now: now, read: true})
+}
+
+func (l Location) planPrune(ctx context.Context, k *keeper) (*Prune, error) {
 	// A run writes its checkpoint before its first chunk, so the entries that are listed later cover these files.
 	inv, written, err := l.listFiles(ctx)
 	if err != nil {
 		return nil, err
 	}
-	k := &keeper{Retention: r, location: l, load: load, inventory: inv, now: now, complete: map[string]int{}, partial: map[string]int{},
-		copied: map[origin]bool{}, pointedTo: map[string]string{}, settledTopics: map[string]bool{}}
+	k.inventory, k.complete, k.partial, k.copied = inv, map[string]int{}, map[string]int{}, map[origin]bool{}
+	k.pointedTo, k.settledTopics, k.corrupt = map[string]string{}, map[string]bool{}, map[string]bool{}
 	p := &Prune{location: l, seen: map[entry]bool{}, unused: maps.Clone(inv)}
 	deleted, running := map[string]bool{}, map[string]bool{}
-	load.Meter.begin("verifying the last copies", 0)
 	err = p.visitUnseen(ctx, func(m *Manifest) error {
 		last := written[m.ID]
 		if last.Before(m.Started) {
@@ -55,7 +66,7 @@ func (l Location) PlanPrune(ctx context.Context, r Retention, load Load, now tim
 			p.keepChunks(m)
 		}
 		deleted[m.ID], running[m.ID] = why == "", why != "" && !m.finished()
-		p.Backups = append(p.Backups, PrunedBackup{m.ID, m.summary().State, why == "", why})
+		p.Backups = append(p.Backups, PrunedBackup{m.ID, m.summary().State, why == "", why, k.corrupt[m.ID]})
 		return err
 	})
 	if err != nil {
@@ -63,6 +74,11 @@ func (l Location) PlanPrune(ctx context.Context, r Retention, load Load, now tim
 	}
 	if k.newest.IsZero() {
 		return nil, fmt.Errorf("%s has no complete or partial backup; nothing was deleted", l.Store)
+	}
+	for key, intact := range k.verified.Range {
+		if !intact.(bool) {
+			p.corrupt = append(p.corrupt, key.(string))
+		}
 	}
 	slices.Reverse(p.Backups)
 	for key, size := range p.unused {
@@ -167,6 +183,11 @@ func (p *Prune) apply(ctx context.Context) error {
 	}
 	if err := p.checkKept(ctx); err != nil {
 		return err
+	}
+	for _, key := range p.corrupt { // so that the next backup copies the partition again
+		if err := l.put(ctx, key+corruptSuffix, nil); err != nil {
+			return err
+		}
 	}
 	for _, b := range p.Backups {
 		if !b.Delete {

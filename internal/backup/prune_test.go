@@ -104,8 +104,8 @@ func TestPruneKeepsTheLastIntactCopy(t *testing.T) {
 	chunk := s.latest().Topics[0].Partitions[0].Chunks[0]
 	s.ok(s.put(t.Context(), chunk.Key, make([]byte, chunk.Size)))
 	s.prune(Retention{})
-	if got := s.allComplete(); !slices.Equal(got, want) {
-		t.Errorf("kept %q, want %q", got, want)
+	if all, err := s.List(t.Context()); err != nil || len(all) != 2 || all[0].ID != want[0] || all[1].State != Corrupt {
+		t.Errorf("kept %+v, want %q: %v", all, want, err)
 	}
 	s.ok(s.put(t.Context(), entry{want[0], true}.key(), nil))
 	_, err := s.PlanPrune(t.Context(), Retention{}, Load{}, time.Now())

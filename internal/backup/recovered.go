@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,7 +12,6 @@ import (
 	"tidemark/internal/acl"
 	"tidemark/internal/controller"
 	"tidemark/internal/model"
-	"tidemark/internal/ops"
 	"tidemark/internal/record"
 )
 
@@ -26,9 +24,29 @@ import (
 // recoveredRange is the offsets [start, end) that a partition has from the source cluster.
 type recoveredRange struct{ start, end int64 }
 
-// isRecovered reports whether an existing topic with these overrides continues the source's in another cluster.
-func (p *Plan) isRecovered(t *TopicPlan, found ops.TopicState) bool {
-	return p.otherCluster && found.ID == t.source.ID && strings.EqualFold(t.Configs[remoteStorage], "true")
+// isRecovered reports whether a tiered topic with the source's ID has been through a recovery since the backup.
+// The new cluster can have the old one's ID, but a recovery always raises the leader epochs.
+func (p *Plan) isRecovered(ctx context.Context, t *TopicPlan) (bool, error) {
+	if !t.holdsBucket || p.otherCluster {
+		return t.holdsBucket, nil
+	}
+	found, err := p.admin.Topic(ctx, t.Name)
+	for i, source := range t.source.Partitions {
+		if source.Last != nil && found.Partitions[int32(i)].LeaderEpoch > sourceEpochLimit(source.Last) {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// sourceEpochLimit separates the source's leader epochs from those of a recovery, which continues at least
+// controller.EpochHeadroom above them.
+func sourceEpochLimit(last *Fingerprint) int32 {
+	const margin = controller.EpochHeadroom / 2
+	if last == nil {
+		return margin
+	}
+	return margin + min(last.LeaderEpoch, math.MaxInt32-margin)
 }
 
 // joinRecovered reduces w.chunks to the records that the recovered partition lacks.
@@ -51,6 +69,10 @@ func (p *Plan) joinRecovered(ctx context.Context, r *reader, w *target) error {
 	if len(source.Chunks) > 0 && source.Chunks[0].From < start {
 		p.warnf("%v starts at offset %d; to restore the backup's earlier records, use --rename", w, start)
 	}
+	if end > source.End && !p.options.Skip.Groups {
+		p.warnf("%v: offsets %d to %d are newer than the backup's group offsets, so a job that wrote them will write them again",
+			w, source.End, end-1)
+	}
 	aborted, foreign, err := w.skipMarkers(ctx)
 	if err == nil {
 		w.chunks, err = w.lacking(ctx, r, aborted)
@@ -67,15 +89,11 @@ func (p *Plan) joinRecovered(ctx context.Context, r *reader, w *target) error {
 	return nil
 }
 
-// findRecovered finds the end of the source's records. A recovery continues at least controller.EpochHeadroom above
-// their last leader epoch.
+// findRecovered finds the end of the source's records.
 func (w *target) findRecovered(ctx context.Context, last *Fingerprint) error {
 	start, err := w.offset(ctx, logStart)
 	w.recovered = &recoveredRange{start, start}
-	epoch := int32(controller.EpochHeadroom / 2)
-	if last != nil {
-		epoch += min(last.LeaderEpoch, math.MaxInt32-epoch)
-	}
+	epoch := sourceEpochLimit(last)
 	if err != nil || w.epoch <= epoch { // the partition was added after the recovery
 		return err
 	}
@@ -187,7 +205,7 @@ func (w *target) untouched() bool { return w.recovered != nil && w.records == 0 
 
 // remedy says what to do about other records in the target. Deleting a recovered topic would delete its only copy.
 func (w *target) remedy() string {
-	if w.plan.Action == RecoveredTopic {
+	if w.plan.holdsBucket {
 		return "keep the topic, and restore the backup's copy under another name with --rename"
 	}
 	return "stop the topic's producers, delete it and restore again"

@@ -28,12 +28,14 @@ type keeper struct {
 	load      Load
 	inventory inventory
 	now       time.Time
+	read      bool // false trusts every chunk that is present
 
 	newest    time.Time
 	complete  map[string]int    // by scope
 	partial   map[string]int    // by scope
 	copied    map[origin]bool   // partitions with an intact copy that is kept
 	pointedTo map[string]string // backups that are the Earlier of a partition's last copy
+	corrupt   map[string]bool   // backups with a last copy that is not intact
 	verified  sync.Map          // by chunk key: whether it is intact
 
 	// A run continues each topic from the newest backup that it finds, and is invisible until its first checkpoint.
@@ -108,7 +110,7 @@ func (k *keeper) asLastCopy(ctx context.Context, m *Manifest) (why string, err e
 		intact, err := k.intact(ctx, r, j.origin, j.chunks)
 		mu.Lock()
 		defer mu.Unlock()
-		k.copied[j.origin] = intact
+		k.copied[j.origin], k.corrupt[m.ID] = intact, k.corrupt[m.ID] || !intact
 		return err
 	})
 }
@@ -116,6 +118,9 @@ func (k *keeper) asLastCopy(ctx context.Context, m *Manifest) (why string, err e
 func (k *keeper) intact(ctx context.Context, r *reader, o origin, chunks []Chunk) (bool, error) {
 	if k.inventory.usable(chunks) != nil {
 		return false, nil
+	}
+	if !k.read {
+		return true, nil
 	}
 	for _, c := range chunks {
 		good, known := k.verified.Load(c.Key)

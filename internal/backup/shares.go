@@ -8,29 +8,54 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/model"
 	"tidemark/internal/ops"
 )
 
-// readShareGroup adds a share group's start offsets. Which later records it has finished cannot be read.
-func (r *run) readShareGroup(ctx context.Context, id string, topics map[string]*Topic) {
-	positions, err := r.admin.SharePositions(ctx, id)
-	if err != nil {
-		r.warnf("the state of share group %s is not in the backup: %v", id, err)
-	}
-	for tp, at := range positions {
-		p := topics[tp.Topic].partition(int(tp.Partition))
-		switch {
-		case p == nil:
-			continue
-		case at.Err != nil:
-			r.warnf("share group %s will restart %v from the beginning, because its offset cannot be read: %v", id, tp, at.Err)
-			at.Start = 0
-		case at.Start < 0:
-			continue
+// rememberGroups notes the group state of a base, unless a newer base has supplied it.
+func (r *run) rememberGroups(base *Manifest) {
+	for _, t := range base.Topics {
+		for i, p := range t.Partitions {
+			if o := (origin{t.ID, int32(i)}); r.baseShares[o] == nil {
+				r.baseShares[o] = p.Shares
+			}
 		}
-		r.mu.Lock()
-		p.Shares = append(p.Shares, GroupOffset{Group: id, Offset: at.Start})
-		r.mu.Unlock()
+	}
+	for id, overrides := range base.GroupConfigs {
+		if r.baseConfigs[id] == nil {
+			r.baseConfigs[id] = overrides
+		}
+	}
+}
+
+// readShareGroup adds a share group's start offsets. Which later records it has finished cannot be read.
+func (r *run) readShareGroup(ctx context.Context, id string) {
+	var positions ops.SharePositions
+	err := retryCluster(ctx, func() (err error) {
+		positions, err = r.admin.SharePositions(ctx, id)
+		return err
+	})
+	if err != nil {
+		r.warnf("share group %s has only the offsets of the previous backup, if any: %v", id, err)
+	}
+	for _, t := range r.manifest.Topics {
+		for i := range t.Partitions {
+			at, found := positions[model.TopicPartition{Topic: t.Name, Partition: int32(i)}]
+			if at.Err != nil {
+				r.warnf("share group %s has the previous backup's offset in %s-%d, or else 0: %v", id, t.Name, i, at.Err)
+				at.Start = 0
+			}
+			for _, earlier := range r.baseShares[origin{t.ID, int32(i)}] {
+				if earlier.Group == id && (err != nil || at.Err != nil) {
+					at.Start, found = earlier.Offset, true
+				}
+			}
+			if found && at.Start >= 0 {
+				r.mu.Lock()
+				t.Partitions[i].Shares = append(t.Partitions[i].Shares, GroupOffset{Group: id, Offset: at.Start})
+				r.mu.Unlock()
+			}
+		}
 	}
 }
 

@@ -46,6 +46,8 @@ type TopicPlan struct {
 	targets  []*target
 	defaults configs // the target's values for the configs that are not in Configs
 	staging  configs // the overrides while records are written; nil for UseTopic
+
+	holdsBucket bool // the target owns the source's remote segments
 }
 
 // suspended are the overrides that suspend retention.
@@ -163,7 +165,11 @@ func (p *Plan) describeExisting(ctx context.Context, t *TopicPlan, found ops.Top
 			t.defaults[name] = *c.Value
 		}
 	}
-	recovered := p.isRecovered(t, found)
+	t.holdsBucket = found.ID == t.source.ID && strings.EqualFold(t.Configs[remoteStorage], "true")
+	recovered, err := p.isRecovered(ctx, t)
+	if err != nil {
+		return err
+	}
 	switch n := len(found.Partitions); {
 	case model.UUID(found.ID).IsZero():
 		return errors.New("the target reports no topic IDs; a restore requires Apache Kafka 3.0 or later")

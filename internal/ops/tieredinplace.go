@@ -24,6 +24,7 @@ import (
 //  5. Elect a leader.
 //
 // Share groups are lowered afterwards, because their positions cannot be read without a leader.
+// A repeated command finds those that an interruption has left beyond the log end.
 
 // OfflinePartition is a partition without a leader, of a topic that the cluster still has.
 type OfflinePartition struct {
@@ -31,6 +32,8 @@ type OfflinePartition struct {
 	*inventory.Partition
 	Brokers []int32 `json:"brokers"`          // the running replicas
 	Reason  string  `json:"reason,omitempty"` // why it is not recovered
+	// Absent are uploaded segments outside Range that the bucket no longer has.
+	Absent []inventory.Range `json:"absent,omitempty"`
 
 	epoch model.LeaderEpoch
 }
@@ -79,9 +82,16 @@ func (a *Admin) checkInPlace(ctx context.Context, plan *RecoveryPlan, p *Offline
 	if len(p.Brokers) == 0 {
 		return errors.New("none of its replicas is running; start their brokers, with an empty disk if the old one is lost")
 	}
+	metadata, _ := a.Topic(ctx, tier.MetadataTopic) // segmentStates reports a failure
+	for _, state := range metadata.Partitions {
+		if state.Leader < 0 {
+			return fmt.Errorf("%s is offline too; start its brokers or, if their disks are lost, run tidemark elect --unclean "+
+				"--topic %[1]s", tier.MetadataTopic)
+		}
+	}
 	known, err := a.segmentStates(ctx, p.AsTopic())
 	if err != nil {
-		return fmt.Errorf("%w; if its replicas are lost too, first run tidemark elect --unclean --topic %s", err, tier.MetadataTopic)
+		return err
 	}
 	// The last leader may have begun to expire segments.
 	if err := p.Exclude(ctx, plan.request.Bucket, known.deleting); err != nil {
@@ -90,10 +100,29 @@ func (a *Admin) checkInPlace(ctx context.Context, plan *RecoveryPlan, p *Offline
 	if err := plan.request.checkPartitions(ctx, []*inventory.Partition{p.Partition}); err != nil {
 		return err
 	}
+	p.Absent = known.absent(p.Partition)
+	if len(p.Absent) > 0 && !plan.request.AllowLoss {
+		return fmt.Errorf("offsets %v were uploaded, but the bucket lacks them; restore the objects, or add --allow-loss", p.Absent[0])
+	}
 	if p.End == 0 {
 		return errors.New("the bucket has no complete segment of it")
 	}
 	return a.startReplicas(ctx, plan, p, true)
+}
+
+// absent returns the finished segments that are not in the bucket, and would extend what it has of p.
+func (known segmentStates) absent(p *inventory.Partition) (ranges []inventory.Range) {
+	present := map[model.UUID]bool{}
+	for _, s := range p.Recoverable() {
+		present[s.ID] = true
+	}
+	for _, s := range known.started[p.Index] {
+		extends := s.Start < p.Start || s.End > p.End && s.LastEpoch() >= p.LastEpoch
+		if extends && known.finished[s.ID] && !known.deleting[s.ID] && !present[s.ID] {
+			ranges = append(ranges, inventory.Range{Start: s.Start, End: s.End})
+		}
+	}
+	return ranges
 }
 
 // startReplicas has the brokers decide whether their replicas may start from the bucket.
@@ -114,25 +143,13 @@ func (a *Admin) startReplicas(ctx context.Context, plan *RecoveryPlan, p *Offlin
 	return nil
 }
 
-// capGroups lowers the offsets of consumer groups or share groups beyond the recovered ends, and notes the groups in the plan.
-func (a *Admin) capGroups(ctx context.Context, plan *RecoveryPlan, kind string, dryRun bool) error {
-	ends := Offsets{}
-	for _, p := range plan.InPlace {
-		ends[p.name()] = int64(p.End)
-	}
-	groups, err := a.GroupListing(ctx)
-	if err != nil {
-		return err
-	}
-	groups = slices.DeleteFunc(groups, func(g GroupSummary) bool { return (g.Type == ShareType) != (kind == ShareType) })
-	capped, active, err := a.capListed(ctx, groups, ends, dryRun)
-	plan.Rewound, plan.MaySkip = append(plan.Rewound, capped...), append(plan.MaySkip, active...)
-	return err
-}
-
 func (a *Admin) recoverInPlace(ctx context.Context, plan *RecoveryPlan, patience time.Duration, step func(string)) error {
 	if _, err := plan.requireOwnership(ctx); err != nil {
 		return err
+	}
+	if len(plan.MaySkip) > 0 && !plan.request.AllowLoss {
+		return fmt.Errorf("group %s is beyond the recovered end and has members, so it could skip new records; stop them, "+
+			"or add --allow-loss", plan.MaySkip[0])
 	}
 	var names []model.TopicPartition
 	for _, p := range plan.InPlace {
@@ -145,6 +162,9 @@ func (a *Admin) recoverInPlace(ctx context.Context, plan *RecoveryPlan, patience
 	step("lowering group offsets")
 	plan.Rewound, plan.MaySkip = nil, nil
 	capErr := a.capGroups(ctx, plan, ConsumerType, false)
+	if capErr != nil && !plan.request.AllowLoss {
+		return fmt.Errorf("the recovery is incomplete: %w; run the command again to resume, or add --allow-loss", capErr)
+	}
 	step("electing leaders")
 	if err := persist(ctx, patience, func() error { return a.electRestored(ctx, names) }); err != nil {
 		return fmt.Errorf("the recovery is incomplete: %w; run the command again to resume", err)

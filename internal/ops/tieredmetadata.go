@@ -17,7 +17,8 @@ import (
 
 // segmentStates is what the remote log metadata records about one topic.
 type segmentStates struct {
-	partitions int32 // of the metadata topic; 0 if it does not exist
+	partitions int32                    // of the metadata topic; 0 if it does not exist
+	started    map[int32][]tier.Segment // by partition
 	finished   map[model.UUID]bool
 	deleting   map[model.UUID]bool
 }
@@ -35,8 +36,12 @@ func (a *Admin) segmentStates(ctx context.Context, t *inventory.Topic) (known se
 	} else if err != nil {
 		return known, fmt.Errorf("describe %s: %w", tier.MetadataTopic, err)
 	}
-	known = segmentStates{int32(len(topics[tier.MetadataTopic].Partitions)), map[model.UUID]bool{}, map[model.UUID]bool{}}
+	known = segmentStates{int32(len(topics[tier.MetadataTopic].Partitions)), map[int32][]tier.Segment{},
+		map[model.UUID]bool{}, map[model.UUID]bool{}}
 	err = a.readSegmentRecords(ctx, t, known.partitions, func(r tier.Record) {
+		if r.Segment.State == tier.CopyStarted {
+			known.started[r.Partition.Index] = append(known.started[r.Partition.Index], r.Segment)
+		}
 		known.finished[r.Segment.ID] = known.finished[r.Segment.ID] || r.Segment.State == tier.CopyFinished
 		known.deleting[r.Segment.ID] = known.deleting[r.Segment.ID] || r.Segment.State >= tier.DeleteStarted
 	})

@@ -67,8 +67,11 @@ type RecoveryPlan struct {
 	// Rewound and MaySkip are the groups with offsets beyond the ends of InPlace. Those in MaySkip have members, and stay unchanged.
 	Rewound []string `json:"rewound,omitempty"`
 	MaySkip []string `json:"maySkip,omitempty"`
+	// Groups could have written the lost records of InPlace, and would not write them again. The cluster cannot tell which did.
+	Groups []string `json:"groups,omitempty"`
 
-	request TieredRecovery
+	request  TieredRecovery
+	stranded map[string]Offsets // see findStranded
 }
 
 // RecoveredTopic is one topic of a RecoveryPlan.
@@ -110,6 +113,9 @@ func (a *Admin) PlanRecovery(ctx context.Context, r TieredRecovery) (*RecoveryPl
 		if err := a.planTopicRecovery(ctx, plan, t); err != nil {
 			return nil, fmt.Errorf("cannot recover topic %q: %w", t.Name, err)
 		}
+	}
+	if len(plan.Skipped) > 0 {
+		a.findStranded(ctx, plan)
 	}
 	if len(plan.InPlace) > 0 {
 		_ = a.capGroups(ctx, plan, ConsumerType, true) // only names the groups; Recover reports a failure

@@ -45,8 +45,8 @@ func (a *Admin) Recover(ctx context.Context, plan *RecoveryPlan, patience time.D
 				"or run tidemark tiered cancel", t.Name, err)
 		}
 	}
-	if len(plan.InPlace) == 0 {
-		return nil
+	if err := a.lowerStranded(ctx, plan); err != nil || len(plan.InPlace) == 0 {
+		return err
 	}
 	return a.recoverInPlace(ctx, plan, patience, step)
 }

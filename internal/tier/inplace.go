@@ -10,7 +10,7 @@ import (
 // InPlace marks a Restore of an offline partition in its own cluster.
 type InPlace struct {
 	LeaderEpoch  model.LeaderEpoch `json:"leaderEpoch"` // in which the partition was seen without a leader
-	AllowLoss    bool              `json:"allowLoss"`   // do not wait for stopped replicas
+	AllowLoss    bool              `json:"allowLoss"`   // give up stopped replicas, and records before Start
 	ValidateOnly bool              `json:"validateOnly"`
 }
 
@@ -26,7 +26,7 @@ type OfflineReplica struct {
 // CheckInPlace rejects a restore in place unless the bucket is the best copy that is left.
 func (r Restore) CheckInPlace(o OfflineReplica) error {
 	empty := o.LocalStart == o.End
-	beyondBucket := o.End > r.End || !empty && (o.LocalStart < r.Start || o.LastEpoch > r.LastEpoch)
+	beyondBucket := o.End > r.End || !empty && o.LastEpoch > r.LastEpoch
 	otherHistory := o.End == r.End && o.LastEpoch != r.LastEpoch
 	switch {
 	case o.Leader != model.NoBroker || o.LeaderEpoch != r.InPlace.LeaderEpoch:
@@ -37,6 +37,9 @@ func (r Restore) CheckInPlace(o OfflineReplica) error {
 	case beyondBucket || otherHistory:
 		return fmt.Errorf("its replica ends at offset %d and has records that the bucket lacks; run tidemark elect --unclean instead",
 			o.End)
+	case !empty && o.End < r.End && o.LocalStart < r.Start && !r.InPlace.AllowLoss:
+		return fmt.Errorf("only its lagging replica has offsets %d to %d, which may have expired; to discard them, add --allow-loss",
+			o.LocalStart, min(o.End, r.Start)-1)
 	case len(o.Stopped) > 0 && !r.InPlace.AllowLoss:
 		return fmt.Errorf("the stopped broker %d may hold records that were not uploaded; start it, or add --allow-loss", o.Stopped[0])
 	}

@@ -257,6 +257,7 @@ func TestOfflinePartitionAndPreviousRelease(t *testing.T) {
 	if !strings.Contains(selective, "other, scratch; restore them with --backup "+all[0].ID) {
 		t.Error("the restore does not name the topics that it leaves out")
 	}
+	s.expect(0, "verify it with --backup "+all[2].ID, "backup verify", dir)
 	s.expect(1, "is partial", "backup verify", dir, "--backup", all[2].ID)
 	s.expectOf(previous, 0, all[2].ID+" +incomplete", "backup list", dir)
 	s.expectOf(previous, 1, "is incomplete", "backup restore", dir, "--yes --backup", all[2].ID)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +15,7 @@ import (
 	"tidemark/internal/ops"
 	"tidemark/internal/tier/inventory"
 	"tidemark/test/cluster"
+	"tidemark/test/level"
 	"tidemark/test/wait"
 )
 
@@ -56,6 +58,11 @@ func (s *site) writeAcrossUpload(bucket, topic string) {
 
 func TestRecoverFromBucketAndBackup(t *testing.T) {
 	t.Parallel()
+	t.Run("new cluster ID", func(t *testing.T) { recoverFromBucketAndBackup(t, false) })
+	t.Run("same cluster ID", func(t *testing.T) { recoverFromBucketAndBackup(t, true) })
+}
+
+func recoverFromBucketAndBackup(t *testing.T, sameID bool) {
 	bucket, dir := t.TempDir(), t.TempDir()
 	s, old := startSite(t, tieredIn(bucket)...)
 	s.create("plain")
@@ -72,9 +79,17 @@ func TestRecoverFromBucketAndBackup(t *testing.T) {
 	s.awaitUploaded(bucket, "ahead", 4)
 	old.Node(1).Kill()
 
-	target, _ := startSite(t, tieredIn(bucket)...)
+	target := s
+	if sameID {
+		s.ok(os.RemoveAll(old.Node(1).Dir))
+		cluster.Run(t, "", "storage", "format", "--config", old.Node(1).Properties, "--cluster-id", old.ClusterID, "--standalone")
+		old.Node(1).Start()
+		old.Node(1).WaitReady()
+	} else {
+		target, _ = startSite(t, tieredIn(bucket)...)
+	}
 	target.expect(0, "Recovered 2 topics", "tiered recover", bucket, "--yes")
-	target.expect(0, "behind +recovered", "backup restore", dir, "--suspend-retention --yes")
+	target.expect(0, "ahead-0: offsets 2 to 3 are newer.*behind +recovered", "backup restore", dir, "--suspend-retention --yes")
 	target.manual("Restore the cluster", dir) // a repetition appends nothing
 	target.wantValues("plain", 2)
 	target.wantValues("ahead", 4)
@@ -148,6 +163,29 @@ func TestRecoverInPlace(t *testing.T) {
 	}
 }
 
+// The disk also held the remote log metadata and the group offsets.
+func TestRecoverTheOnlyBroker(t *testing.T) {
+	level.Integration(t)
+	bucket := t.TempDir()
+	c := cluster.New(t, cluster.Options{Nodes: 2, Settings: slices.Concat(secured, smallState, tieredIn(bucket)),
+		Roles: func(id int) string { return []string{"controller", "broker"}[id-1] }})
+	s, broker := newSite(t, c.Bootstrap()), c.Node(2)
+	c.Expect(cluster.RecordLoss, cluster.FilesRemoved)
+	cluster.CreateTopic(t, s.addr, "a", 1, 1, tieredTopic)
+	s.writeAcrossUpload(bucket, "a")
+	s.commit("job", "a", 5)
+	broker.Stop()
+	broker.Wipe()
+	broker.Start()
+	broker.WaitReady()
+	const advice = "elect --unclean --topic __remote_log_metadata"
+	s.expect(1, advice, "tiered recover", bucket, "--yes")
+	s.expect(0, "", advice, "--yes")
+	cluster.Leader(t, s.addr, "__remote_log_metadata", 0)
+	s.expect(0, "Recovered 1", "tiered recover", bucket, "--yes")
+	s.wantValues("a", 2)
+}
+
 func recoverInPlace(t *testing.T, replicas []int) {
 	bucket := t.TempDir()
 	s, c := startSite(t, tieredIn(bucket)...)
@@ -188,10 +226,18 @@ func recoverInPlace(t *testing.T, replicas []int) {
 		t.Errorf("explain does not advise the recovery:\n%s", out)
 	}
 	s.expect(0, "tiered recover", "elect --unclean --dry-run")
+	last, _ := filepath.Glob(bucket + "/a-*/0/00000000000000000002-*manifest")
+	s.ok(os.Rename(last[0], last[0]+".moved"))
+	s.expect(1, "offsets 2-2 were uploaded", "tiered recover", bucket, "--yes")
+	s.ok(os.Rename(last[0]+".moved", last[0]))
 	s.expect(0, "from offset 3 on.*Recovered 1 offline partition", "tiered recover", bucket, "--yes")
 	s.wantValues("a", 2)
 	s.wantOffset("job", "a", 4)
 	s.wantOffset("job", "healthy", 5)
+	if len(replicas) > 1 {
+		cluster.ResetShareGroup(t, s.addr, "queue", "a", 5) // as after an interruption
+		s.expect(0, "Rewind group queue", "tiered recover", bucket, "--yes")
+	}
 	s.write(2, 4, halfSegment, "a")
 	s.awaitUploaded(bucket, "a", 5)
 	cluster.WantShared(t, s.addr, "queue", "a", "", "2", "3")

@@ -57,6 +57,11 @@ func newPrune(env command.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for _, b := range p.Backups {
+				if b.Corrupt {
+					env.Warnf("backup %s is corrupt, so earlier copies are kept; run tidemark backup verify --backup %[1]s", b.ID)
+				}
+			}
 			return confirm.Run(ctx, env, format, pruneChange(p, func() error { return p.Apply(ctx) }))
 		})
 	}

@@ -89,10 +89,6 @@ func newRecover(env command.Env) *cobra.Command {
 					return admin.Recover(ctx, plan, time.Duration(patience),
 						func(step string) { fmt.Fprintln(env.Err, legible.Line(step)) })
 				}))
-				if err == nil && !ch.DryRun && len(plan.MaySkip) > 0 {
-					env.Warnf("these groups have members and were not rewound, so they may skip new records: %s; stop them, and run "+
-						"tidemark groups reset-offsets", strings.Join(plan.MaySkip, ", "))
-				}
 				if err == nil && len(plan.Offline) > 0 {
 					return fmt.Errorf("cannot recover %s; see the warnings", output.Count(len(plan.Offline), "offline partition"))
 				}
@@ -123,7 +119,7 @@ func recoveryChange(env command.Env, plan *ops.RecoveryPlan, guessedPartitions b
 		c.Question = "Recover " + count + "?"
 	}
 	if len(plan.Topics)+len(plan.InPlace) == 0 {
-		if len(plan.Offline) == 0 {
+		if len(plan.Offline)+len(plan.Rewound) == 0 {
 			c.Done = "Nothing to recover."
 		}
 		return c
@@ -133,9 +129,9 @@ func recoveryChange(env command.Env, plan *ops.RecoveryPlan, guessedPartitions b
 		env.Warn(fmt.Sprintf("a segment was uploaded %v ago; the old cluster may still be running", age.Round(time.Second)))
 	}
 	env.Warn("records that were deleted after a partition's last upload are restored if their segment remains; delete them again")
-	if len(plan.InPlace) > 0 {
-		env.Warn("applications do not write lost records again; if they derive them from other topics, rewind their groups " +
-			"with tidemark groups reset-offsets")
+	if len(plan.Groups) > 0 {
+		env.Warnf("a group that wrote the lost records skips their input unless you rewind it with tidemark groups reset-offsets; "+
+			"check these: %s", strings.Join(plan.Groups, ", "))
 	}
 	c.Done = "Recovered " + count + "."
 	if len(plan.Topics) == 0 {
@@ -175,8 +171,11 @@ func plannedTopics(plan *ops.RecoveryPlan) (topics []*inventory.Topic) {
 
 func inPlaceSteps(plan *ops.RecoveryPlan) (lines []string) {
 	for _, p := range plan.InPlace {
-		lines = append(lines, fmt.Sprintf("Recover %s in place. Any records from offset %d on were not uploaded, and are lost.",
+		lines = append(lines, fmt.Sprintf("Recover %s in place. Any records from offset %d on are not in the bucket, and are lost.",
 			p.ID(), p.End))
+		for _, r := range p.Absent {
+			lines = append(lines, fmt.Sprintf("Give up the removed segment of %s with offsets %v.", p.ID(), r))
+		}
 	}
 	if len(plan.InPlace) > 0 {
 		lines = append(lines, "Rewind any share group that is beyond the recovered end.")
