@@ -251,7 +251,7 @@ func (a *Admin) fetchAt(ctx context.Context, t kadm.TopicDetail, partition int32
 	if err != nil {
 		return nil, offset, err
 	}
-	return f.Do(ctx, a.cl)
+	return f.confirmed(ctx, a.cl)
 }
 
 func (a *Admin) newFetch(t kadm.TopicDetail, partition int32, offset int64, committed bool) (Fetch, error) {

@@ -92,12 +92,18 @@ func fetchWithinQuota(ctx context.Context, leader *kgo.Broker, req *kmsg.FetchRe
 }
 
 // firstTimestamp returns the timestamp of the first record from f.Offset on. found is false if only
-// transaction markers follow. It streams through a batch instead of decoding it.
-func (f Fetch) firstTimestamp(ctx context.Context, cl *kgo.Client) (ms int64, found bool, err error) {
+// transaction markers follow up to end. It streams through a batch instead of decoding it.
+func (f Fetch) firstTimestamp(ctx context.Context, cl *kgo.Client, end int64) (ms int64, found bool, err error) {
 	for {
 		p, err := f.request(ctx, cl)
 		if err == nil {
 			err = kerr.ErrorForCode(p.ErrorCode)
+		}
+		if err == nil && len(p.RecordBatches) == 0 && f.Offset < end {
+			f.Offset, err = f.afterEmpty(ctx, cl, p, end)
+			if err == nil {
+				continue
+			}
 		}
 		if err != nil || len(p.RecordBatches) == 0 {
 			return 0, false, requires(err, acl.Read, acl.Topic, f.Topic)

@@ -2,20 +2,18 @@ package ops
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
 	emptyFetchPause = 100 * time.Millisecond
-	// gapFetches is the number of empty responses after which a reader checks for a compacted end of the log.
-	gapFetches = 10
+	// localStartVersion is the first version of ListOffsets that brokers with tiered storage support.
+	localStartVersion = 8
 )
 
 // DecodeError is a failure to decode fetched batches, which another leader would not resolve.
@@ -25,11 +23,8 @@ type DecodeError struct{ error }
 func (e DecodeError) Unwrap() error { return e.error }
 
 // Below is Do for an offset below end, an end offset that the partition has reported before. It advances or fails.
-//
-// An empty response does not mean that the records are gone. A new leader's high watermark can be behind its
-// predecessor's, and a broker returns nothing while it verifies a segment or downloads it from tiered storage.
 func (f Fetch) Below(ctx context.Context, cl *kgo.Client, end int64) ([]*kgo.Record, int64, error) {
-	for attempt := 1; ; attempt++ {
+	for {
 		p, err := f.request(ctx, cl)
 		if err == nil {
 			err = kerr.ErrorForCode(p.ErrorCode)
@@ -38,42 +33,99 @@ func (f Fetch) Below(ctx context.Context, cl *kgo.Client, end int64) ([]*kgo.Rec
 			return nil, f.Offset, err
 		}
 		records, next, err := f.decode(cl, p)
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, f.Offset, DecodeError{err}
-		case next > f.Offset:
-			return records, next, nil
-		case p.HighWatermark < end:
-			return nil, f.Offset, codeErrorf(kerr.OffsetNotAvailable,
-				"the high watermark is %d, but was %d: a new leader is catching up, or records were lost", p.HighWatermark, end)
-		case f.ReadCommitted && p.LastStableOffset <= f.Offset:
-			return nil, f.Offset, codeErrorf(kerr.OffsetNotAvailable, "the leader has no stable records at offset %d", f.Offset)
-		case attempt%gapFetches == 0 && f.endsInGap(ctx, cl, p.HighWatermark):
-			return nil, end, nil
 		}
-		select {
-		case <-ctx.Done():
-			return nil, f.Offset, fmt.Errorf("the leader returned no records at offset %d: %w", f.Offset, ctx.Err())
-		case <-time.After(emptyFetchPause):
+		if next <= f.Offset {
+			next, err = f.afterEmpty(ctx, cl, p, end)
+		}
+		if err != nil || next > f.Offset {
+			return records, next, err
 		}
 	}
 }
 
-// endsInGap reports whether compaction explains an empty response: no batch holds the last offset of the log either.
-func (f Fetch) endsInGap(ctx context.Context, cl *kgo.Client, highWatermark int64) bool {
-	f.Offset, f.ReadCommitted = highWatermark-1, false
+// confirmed is Do for an unknown end offset. It confirms an empty response with ListOffsets, which a new leader
+// rejects until its high watermark has caught up (KIP-207).
+func (f Fetch) confirmed(ctx context.Context, cl *kgo.Client) ([]*kgo.Record, int64, error) {
+	records, next, err := f.Do(ctx, cl)
+	if err != nil || next > f.Offset {
+		return records, next, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	end, err := f.listOffset(ctx, cl, latestTimestamp)
+	if err != nil || end <= f.Offset {
+		return nil, f.Offset, err
+	}
+	return f.Below(ctx, cl, end)
+}
+
+// afterEmpty returns the offset to fetch after the empty response p below end: the end of a gap, or f.Offset after a pause.
+//
+// An empty response does not mean that the records are gone. A new leader's high watermark can be behind its
+// predecessor's, and a broker returns nothing while it verifies a transaction index or reads from tiered storage.
+func (f Fetch) afterEmpty(ctx context.Context, cl *kgo.Client, p *kmsg.FetchResponseTopicPartition, end int64) (int64, error) {
+	switch {
+	case p.HighWatermark < end:
+		return f.Offset, codeErrorf(kerr.OffsetNotAvailable,
+			"the high watermark is %d, but was %d: a new leader is catching up, or records were lost", p.HighWatermark, end)
+	case f.ReadCommitted && p.LastStableOffset <= f.Offset:
+		return f.Offset, codeErrorf(kerr.OffsetNotAvailable, "the leader has no stable records at offset %d", f.Offset)
+	}
+	next, err := f.skipGap(ctx, cl, end)
+	if err != nil || next > f.Offset {
+		return next, err
+	}
+	select {
+	case <-ctx.Done():
+		return f.Offset, fmt.Errorf("the leader returned no records at offset %d: %w", f.Offset, ctx.Err())
+	case <-time.After(emptyFetchPause):
+		return f.Offset, nil
+	}
+}
+
+// skipGap returns the offset up to which compaction has left no batch, at most end. A leader never defers a
+// read_uncommitted fetch from its local log below the high watermark, so that response proves a gap.
+func (f Fetch) skipGap(ctx context.Context, cl *kgo.Client, end int64) (int64, error) {
+	f.ReadCommitted = false
+	localStart, err := f.listOffset(ctx, cl, earliestLocalTimestamp)
+	if err != nil || f.Offset < localStart {
+		return f.Offset, err
+	}
 	p, err := f.request(ctx, cl)
-	if err != nil || p.ErrorCode != 0 || len(p.RecordBatches) > 0 || p.HighWatermark != highWatermark {
-		return false
+	if err == nil {
+		err = kerr.ErrorForCode(p.ErrorCode)
 	}
-	described, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, f.Topic)
-	for _, topic := range described {
-		err = errors.Join(err, topic.Err)
-		for _, c := range topic.Configs {
-			if c.Key == "cleanup.policy" {
-				return strings.Contains(c.MaybeValue(), "compact")
-			}
-		}
+	if err != nil || p.HighWatermark < end || p.PreferredReadReplica >= 0 {
+		return f.Offset, err
 	}
-	return errors.Is(err, kerr.TopicAuthorizationFailed) // reading does not require DESCRIBE_CONFIGS
+	if len(p.RecordBatches) == 0 {
+		return end, nil
+	}
+	if b, _ := nextBatch(p.RecordBatches); b != nil { // such as an open transaction after the gap
+		return max(f.Offset, min(int64(b.BaseOffset()), end)), nil
+	}
+	return f.Offset, nil
+}
+
+// listOffset queries the broker that f reads from, with the same isolation level.
+func (f Fetch) listOffset(ctx context.Context, cl *kgo.Client, timestamp int64) (int64, error) {
+	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
+	if f.ReadCommitted {
+		req.IsolationLevel = 1
+	}
+	p.Partition, p.Timestamp = f.Partition, timestamp
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: f.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	resp, err := req.RequestWith(ctx, cl.Broker(int(f.Leader)))
+	switch {
+	case err != nil:
+		return 0, err
+	case timestamp == earliestLocalTimestamp && resp.Version < localStartVersion: // the whole log is local
+		return 0, nil
+	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
+		return 0, fmt.Errorf("the leader of %s-%d returned a ListOffsets response without it", f.Topic, f.Partition)
+	}
+	listed := resp.Topics[0].Partitions[0]
+	return listed.Offset, kerr.ErrorForCode(listed.ErrorCode)
 }

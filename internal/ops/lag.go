@@ -145,7 +145,7 @@ func (a *Admin) addTimeLag(ctx context.Context, partitions []PartitionLag, start
 			f.Meter = a.newMeter()
 			defer f.Meter.Reserve(0)
 		}
-		ms, found, err := f.firstTimestamp(ctx, a.cl)
+		ms, found, err := f.firstTimestamp(ctx, a.cl, *p.Committed+*p.Lag)
 		switch {
 		case err != nil:
 			return err

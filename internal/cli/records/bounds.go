@@ -107,6 +107,9 @@ func (e *bounds) begin(ctx context.Context) error {
 			e.assignment.uncommitted[p] = min(s.next, s.end)
 		}
 	}
+	if !e.f.exit { // --last also follows the partitions that have none of the last records
+		return nil
+	}
 	return e.prune(ctx)
 }
 

@@ -27,18 +27,18 @@ type fetched = kmsg.FetchResponseTopicPartition
 // scriptedLeader serves the offsets 0 to 2 of topic t. script edits the nth Fetch response, counted from 1.
 type scriptedLeader struct {
 	net.Listener
-	policy  string
-	script  func(n int32, offset int64, p *fetched)
-	fetches atomic.Int32
+	localStart int64
+	script     func(n int32, offset int64, p *fetched)
+	fetches    atomic.Int32
 }
 
-func startLeader(t *testing.T, policy string, script func(int32, int64, *fetched)) string {
+func startLeader(t *testing.T, localStart int64, script func(int32, int64, *fetched)) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = listener.Close() })
-	l := &scriptedLeader{Listener: listener, policy: policy, script: script}
+	l := &scriptedLeader{Listener: listener, localStart: localStart, script: script}
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go l.serve(c)
@@ -57,8 +57,12 @@ func (l *scriptedLeader) serve(c net.Conn) {
 		}
 		req := kmsg.RequestForKey(int16(order.Uint16(p)))
 		req.SetVersion(int16(order.Uint16(p[2:])))
-		_ = req.ReadFrom(p[10+order.Uint16(p[8:]):]) // only ApiVersions has a flexible header, and its body is unused
-		out := l.respond(req).AppendTo(bytes.Clone(p[4:8]))
+		body, header := p[10+order.Uint16(p[8:]):], bytes.Clone(p[4:8])
+		if req.IsFlexible() && req.Key() != int16(kmsg.ApiVersions) { // both headers end with a count of tags
+			body, header = body[1:], append(header, 0)
+		}
+		_ = req.ReadFrom(body)
+		out := l.respond(req).AppendTo(header)
 		_, _ = c.Write(append(order.AppendUint32(nil, uint32(len(out))), out...))
 	}
 }
@@ -67,18 +71,15 @@ func (l *scriptedLeader) respond(req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
-		for key, version := range map[kmsg.Key]int16{kmsg.Produce: 3, kmsg.Fetch: 6, kmsg.ListOffsets: 3, kmsg.Metadata: 5,
-			kmsg.DescribeConfigs: 1, kmsg.ApiVersions: 3} {
+		for key, version := range map[kmsg.Key]int16{kmsg.Produce: 3, kmsg.Fetch: 6, kmsg.ListOffsets: 8, kmsg.Metadata: 5,
+			kmsg.ApiVersions: 3} {
 			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: int16(key), MaxVersion: version})
 		}
 	case *kmsg.MetadataResponse:
 		r.Brokers = []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: int32(l.Addr().(*net.TCPAddr).Port)}}
 		r.Topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}
-	case *kmsg.DescribeConfigsResponse:
-		r.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "t",
-			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "cleanup.policy", Value: &l.policy}}}}
 	case *kmsg.ListOffsetsResponse:
-		offset := map[int64]int64{-1: 3}[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
+		offset := map[int64]int64{-1: 3, -4: l.localStart}[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
 		r.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}
 	case *kmsg.FetchResponse:
 		offset := req.(*kmsg.FetchRequest).Topics[0].Partitions[0].FetchOffset
@@ -111,21 +112,23 @@ func firstFetches(count int32, p fetched) func(int32, int64, *fetched) {
 
 func TestExitAcrossLeaderChanges(t *testing.T) {
 	for name, tt := range map[string]struct {
-		script                func(int32, int64, *fetched)
-		policy, want, failure string
+		script        func(int32, int64, *fetched)
+		localStart    int64
+		want, failure string
 	}{
-		"high watermark behind": {script: firstFetches(3, fetched{}), policy: "compact", want: "0 1 2"},
+		"high watermark behind": {script: firstFetches(3, fetched{}), want: "0 1 2"},
 		"stable offset behind":  {script: firstFetches(3, fetched{HighWatermark: 3}), want: "0 1 2"},
-		"segment not ready":     {script: firstFetches(12, fetched{HighWatermark: 3, LastStableOffset: 3}), want: "0 1 2"},
+		"remote segment":        {script: firstFetches(12, fetched{HighWatermark: 3, LastStableOffset: 3}), localStart: 3, want: "0 1 2"},
+		"unverified index":      {script: firstFetches(1, fetched{HighWatermark: 3, LastStableOffset: 3}), want: "0 1 2"},
 		"not the leader":        {script: firstFetches(2, fetched{ErrorCode: kerr.NotLeaderForPartition.Code}), want: "0 1 2"},
 		"compacted end": {script: func(_ int32, offset int64, p *fetched) { p.RecordBatches = batches(offset, 2, 0) },
-			policy: "compact", want: "0 1"},
+			want: "0 1"},
 		"overwritten": {script: func(n int32, offset int64, p *fetched) { p.RecordBatches = batches(offset, 3, model.LeaderEpoch(n)) },
 			failure: "records were lost"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := consumeAll(t.Context(), startLeader(t, tt.policy, tt.script))
+			got, err := consumeAll(t.Context(), startLeader(t, tt.localStart, tt.script))
 			if got != tt.want || (err == nil) != (tt.failure == "") || !strings.Contains(fmt.Sprint(err), tt.failure) {
 				t.Errorf("printed %q, %v", got, err)
 			}
@@ -146,15 +149,30 @@ func TestExitFailsIfTheRecordsDoNotReturn(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if got, err := consumeAll(ctx, startLeader(t, "delete", firstFetches(1<<30, fetched{}))); err == nil {
+	if got, err := consumeAll(ctx, startLeader(t, 0, firstFetches(1<<30, fetched{}))); err == nil {
 		t.Errorf("printed %q without an error", got)
+	}
+}
+
+func TestLastFollowsPartitionsWithoutRecords(t *testing.T) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(startLeader(t, 0, func(_ int32, _ int64, p *fetched) { p.RecordBatches = nil })))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	b, err := findBounds(t.Context(), io.Discard, cl, "t", consumeFlags{partition: -1, last: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := b.positions(); got[0] != kgo.NewOffset().At(3) {
+		t.Errorf("starts at %v, want the end of partition 0", got)
 	}
 }
 
 // The web console searches with SearchRecords, and mirrors verify reads with ReadBatches.
 func TestOtherReadersAcrossLeaderChanges(t *testing.T) {
 	behind := func() *ops.Admin {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(startLeader(t, "compact", firstFetches(1, fetched{}))))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(startLeader(t, 0, firstFetches(1, fetched{}))))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -173,6 +191,9 @@ func TestOtherReadersAcrossLeaderChanges(t *testing.T) {
 		if page, err = admin.SearchRecords(t.Context(), search); len(page.Matches) != 3 {
 			t.Errorf("the search continued with %+v, %v", page, err)
 		}
+	}
+	if _, err := behind().RecordAt(t.Context(), "t", 0, 1); err != nil {
+		t.Errorf("no record: %v", err)
 	}
 	topic := ops.TopicState{Name: "t", Partitions: []ops.PartitionState{{}}}
 	if b, err := behind().ReadBatches(t.Context(), topic, 0, 0, 3, true)(); b == nil {
