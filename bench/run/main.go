@@ -50,7 +50,7 @@ type options struct {
 	tieredMB              int64  // on each broker, in tiered-wipe
 	segmentBytes          int64  // of the tiered topics
 	remoteSegments        int    // in tiered-segments
-	mirrorPartitions      int    // in mirror-failover
+	mirrorPartitions      int    // in mirror-failover and mirror-switch
 	growth                []int  // replicas a node: the table of growth instead of scenarios
 	brokers               []int  // cluster sizes: the table of scaling instead of scenarios
 }

@@ -48,6 +48,8 @@ func mirrorScenarios() (out []scenario) {
 	}
 	add("mirror-failover", "tidemark mirrors failover of 1,000 partitions (-mirror-partitions), RF 3, each with an open transaction; "+
 		"source killed", 0, mirrorFailover)
+	add(atDistance("mirror-switch", switchDistance), fmt.Sprintf("%d ms between clusters: tidemark mirrors switch of 1,000 partitions "+
+		"(-mirror-partitions), RF 3, without an open transaction", switchDistance), switchDistance, mirrorSwitch)
 	return out
 }
 
@@ -430,4 +432,5 @@ func (f *figures) mirrorTargets(add func(what, scenario, metric string, bound nu
 		}
 	}
 	add("failover of a mirror, s", "mirror-failover", mirrorSwitchName, 5, false)
+	add("switch of a mirror, from the fence to a writable standby, s", atDistance("mirror-switch", switchDistance), fencedName, 2, false)
 }

@@ -22,7 +22,7 @@ func (o *options) suiteFlags(f *flag.FlagSet) {
 	f.Int64Var(&o.segmentBytes, "segment-bytes", 64<<20, "segment size of the tiered scenarios; at least 4 MiB")
 	f.Int64Var(&o.tieredMB, "tiered-mb", 10_000, "size of the large topic in tiered-wipe, in 10^6 bytes; -dir needs 2 GB more than that")
 	f.IntVar(&o.remoteSegments, "remote-segments", 1_000_000, "remote segments in tiered-segments")
-	f.IntVar(&o.mirrorPartitions, "mirror-partitions", 1000, "partitions in mirror-failover")
+	f.IntVar(&o.mirrorPartitions, "mirror-partitions", 1000, "partitions in mirror-failover and mirror-switch")
 	o.volume.flags(f)
 	o.set = map[string][]string{}
 	f.Func("set", "add a broker setting to one system, as `system:key=value`; may be repeated", func(s string) error {

@@ -343,12 +343,22 @@ components:
       properties:
         abortedTransactions:
           type: integer
+        aclBaseline:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         advice:
           type: string
         cause:
           type: string
         detail:
           type: string
+        fence:
+          anyOf:
+            - $ref: '#/components/schemas/explain.MirrorFence'
+            - type: "null"
         lagMs:
           type: integer
         lagRecords:
@@ -373,6 +383,8 @@ components:
           type: string
         stoppedPartitions:
           type: integer
+        switch:
+          type: string
         sync:
           anyOf:
             - $ref: '#/components/schemas/explain.MirrorSync'
@@ -1393,6 +1405,17 @@ components:
         topic:
           type: string
       type: object
+    explain.FencedEnds:
+      properties:
+        offsets:
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
+        topic:
+          type: string
+      type: object
     explain.Finding:
       properties:
         about:
@@ -1577,8 +1600,18 @@ components:
       type: object
     explain.Mirror:
       properties:
+        aclBaseline:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         detail:
           type: string
+        fence:
+          anyOf:
+            - $ref: '#/components/schemas/explain.MirrorFence'
+            - type: "null"
         lagMs:
           type: integer
         lagRecords:
@@ -1599,6 +1632,8 @@ components:
           type: string
         stoppedPartitions:
           type: integer
+        switch:
+          type: string
         sync:
           anyOf:
             - $ref: '#/components/schemas/explain.MirrorSync'
@@ -1639,6 +1674,37 @@ components:
             - array
             - "null"
       type: object
+    explain.MirrorFence:
+      properties:
+        closed:
+          type: boolean
+        ends:
+          items:
+            $ref: '#/components/schemas/explain.FencedEnds'
+          type:
+            - array
+            - "null"
+        mirror:
+          type: string
+        openTransactions:
+          type: integer
+        pendingBrokers:
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
+        producerIds:
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
+        switch:
+          type: string
+        topicCount:
+          type: integer
+      type: object
     explain.MirrorGroup:
       properties:
         group:
@@ -1658,6 +1724,21 @@ components:
           type: integer
         topic:
           type: string
+      type: object
+    explain.MirrorHop:
+      properties:
+        exclude:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        include:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     explain.MirrorOffset:
       properties:
@@ -1701,6 +1782,17 @@ components:
         to:
           type: integer
         topic:
+          type: string
+      type: object
+    explain.MirrorRoute:
+      properties:
+        hops:
+          items:
+            $ref: '#/components/schemas/explain.MirrorHop'
+          type:
+            - array
+            - "null"
+        originClusterId:
           type: string
       type: object
     explain.MirrorShortfall:
@@ -1786,6 +1878,12 @@ components:
             - "null"
         topics:
           type: integer
+        upstream:
+          items:
+            $ref: '#/components/schemas/explain.MirrorRoute'
+          type:
+            - array
+            - "null"
         withheldAcls:
           type: integer
       type: object
@@ -1805,6 +1903,8 @@ components:
           type:
             - array
             - "null"
+        promotedAgoMs:
+          type: integer
         promotionEpoch:
           type: integer
         reason:
@@ -1824,6 +1924,12 @@ components:
       type: object
     explain.Mirrors:
       properties:
+        fences:
+          items:
+            $ref: '#/components/schemas/explain.MirrorFence'
+          type:
+            - array
+            - "null"
         partitions:
           items:
             $ref: '#/components/schemas/mirror.Status'
@@ -3298,8 +3404,16 @@ components:
           type: integer
         keepRecords:
           type: boolean
+        localConfigs:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         replicationFactor:
           type: integer
+        reversed:
+          type: boolean
         source:
           items:
             type: string
@@ -3359,6 +3473,8 @@ components:
           type: integer
         reason:
           type: string
+        reverting:
+          type: boolean
         sourceEnd:
           type: integer
         stale:
@@ -3381,6 +3497,8 @@ components:
         fork:
           type: integer
         sourceEnd:
+          type: integer
+        unstable:
           type: integer
       type: object
     ops.Config:

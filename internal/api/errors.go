@@ -52,6 +52,8 @@ var errorCodes = []struct {
 	{partition.ErrPolicy, kerr.PolicyViolation},
 	{partition.ErrReadOnly, kerr.PolicyViolation},
 	{partition.ErrPromoting, kerr.NotEnoughReplicas},
+	{partition.ErrFenced, kerr.NotEnoughReplicas},
+	{partition.ErrSourceProducer, kerr.UnknownProducerID},   // before the sequence error that it wraps
 	{partition.ErrTooManyProducers, kerr.NotEnoughReplicas}, // which every client retries
 
 	{producer.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},

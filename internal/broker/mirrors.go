@@ -3,6 +3,7 @@ package broker
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
@@ -37,6 +38,12 @@ func (b *Broker) mirrorsChanged(img *metadata.Image, d *metadata.Delta) {
 	}
 	slices.Sort(topics)
 	for _, topic := range slices.Compact(topics) {
+		fence := mirror.ClosedBy(img, topic)
+		for _, h := range set.byName[topic] {
+			if h != nil {
+				h.P.SetFence(fence)
+			}
+		}
 		b.cfg.Mirrors.Update(img, topic, func(yield func(*partition.Partition) bool) {
 			for _, h := range set.byName[topic] {
 				if h != nil && !yield(h.P) {
@@ -53,4 +60,15 @@ func (b *Broker) MirrorStatus() []mirror.Status {
 		return nil
 	}
 	return b.cfg.Mirrors.Status()
+}
+
+// LastProduced returns, by topic, when this broker last appended a producer's records.
+func (b *Broker) LastProduced() map[string]time.Time {
+	last := map[string]time.Time{}
+	for _, p := range b.Partitions() {
+		if topic, at := p.TP().Topic, p.LastProduced(); at.After(last[topic]) {
+			last[topic] = at
+		}
+	}
+	return last
 }

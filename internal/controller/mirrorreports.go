@@ -80,7 +80,7 @@ func applyMirrorReport(t *step, where ref, topic mirror.Topic, p mirror.Partitio
 		p.Lost = r.Lost
 	}
 	p.Stale, p.Replaced, p.Suspect = p.Stale || r.Stale, p.Replaced || r.Replaced, p.Suspect || r.Suspect || r.Replaced
-	if r.Drained != nil && topic.State == mirror.Draining {
+	if r.Drained != nil && topic.State == mirror.Draining && r.Switch == switchOf(t.img, topic) {
 		if p.Drained, p.DrainedEpoch = *r.Drained, 0; p.Drained {
 			p.DrainedEpoch = r.LeaderEpoch
 		}

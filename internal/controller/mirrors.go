@@ -47,13 +47,30 @@ func (c *Core) alterMirror(t *step, r *mirror.Request, out *mirror.Response) Res
 	switch {
 	case r.Action == mirror.Create:
 		return c.createMirror(t, r, m, exists)
+	case r.Action == mirror.SetFence:
+		return c.setFence(t, r, m, exists, out)
 	case !exists:
 		return fail(ResourceNotFound, "Mirror %s does not exist.", r.Mirror)
 	}
+	if res := checkDuringSwitch(m, r); res.Failed() {
+		return res
+	}
 	switch r.Action {
+	case mirror.BeginSwitch:
+		return c.beginSwitch(t, m, r.Switch)
+	case mirror.CancelSwitch:
+		return cancelSwitch(t, m, r, out)
+	case mirror.EndSwitch:
+		return endSwitch(t, m, r.Switch)
+	case mirror.LiftFence:
+		return liftFence(t, m, r, out)
+	case mirror.Revert:
+		return c.revertMirrorTopics(t, m, r, out)
+	case mirror.Failback:
+		return c.failBackTopics(t, m, r, out)
 	case mirror.Update:
 		return c.putSettings(t, m, r.Settings)
-	case mirror.AddTopics, mirror.Failback:
+	case mirror.AddTopics:
 		return c.addMirrorTopics(t, m, r, out)
 	case mirror.Pause, mirror.Resume, mirror.Drain, mirror.Promote, mirror.Failover, mirror.Truncate, mirror.Rebuild:
 		return changeMirrorTopics(t, m, r, out)
@@ -84,6 +101,7 @@ func (c *Core) createMirror(t *step, r *mirror.Request, old mirror.Mirror, exist
 		return fail(PolicyViolation, "Cannot create a mirror: %s.", why)
 	}
 	m := mirror.Mirror{Name: r.Mirror, SourceClusterID: r.SourceClusterID, OwnProducerIDs: model.ProducerID(t.img.NextProducerID)}
+	m.Ended = r.Action == mirror.SetFence
 	if res := c.putSettings(t, m, r.Settings); res.Failed() {
 		return res
 	}
@@ -137,12 +155,17 @@ func putMirrorPartition(t *step, where ref, state mirror.Partition) bool {
 // deleteMirror removes the state of a mirror whose topics accept producers. The topics stay.
 func deleteMirror(t *step, m mirror.Mirror, out *mirror.Response) Result {
 	topics := mirror.Topics(t.img, m.Name)
+	if fenced := mirror.FencedTopics(t.img, m.Name); len(fenced) > 0 {
+		return fail(PolicyViolation, "Cannot delete mirror %s: topic %s is fenced for a switch. Finish or cancel the switch first.",
+			m.Name, fenced[0])
+	}
 	for _, topic := range topics {
 		if state, _ := mirror.TopicOf(t.img, topic); state.State != mirror.Promoted {
 			return fail(PolicyViolation, "Cannot delete mirror %s: topic %s is %s. Promote, fail over or delete its topics first.",
 				m.Name, topic, state.State)
 		}
 	}
+	retireACLs(t, m, topics)
 	remove := func(r metadata.Resource, matches func(name string) bool) {
 		// In reverse, the config that names the mirror goes last, so that a repeated request finds the rest.
 		for _, name := range slices.Backward(slices.Sorted(maps.Keys(t.img.Configs[r]))) {
@@ -152,7 +175,9 @@ func deleteMirror(t *step, m mirror.Mirror, out *mirror.Response) Result {
 		}
 	}
 	for _, topic := range topics {
-		remove(topicResource(topic), func(name string) bool { return mirror.IsStateConfig(metadata.TopicResource, name) })
+		remove(topicResource(topic), func(name string) bool {
+			return name == mirror.TopicConfig || strings.HasPrefix(name, mirror.PartitionConfigPrefix)
+		})
 	}
 	key := mirror.ConfigPrefix + m.Name
 	remove(mirror.Resource(), func(name string) bool { return name == key || strings.HasPrefix(name, key+".") })
@@ -160,6 +185,9 @@ func deleteMirror(t *step, m mirror.Mirror, out *mirror.Response) Result {
 }
 
 func checkMirrorPartitions(img *metadata.Image, topic string) Result {
+	if _, fenced := mirror.FenceOf(img, topic); fenced {
+		return fail(PolicyViolation, "Cannot add partitions to %s during its switch to another cluster.", topic)
+	}
 	if state, ok := mirror.TopicOf(img, topic); ok && state.State != mirror.Promoted {
 		return fail(PolicyViolation, "Cannot add partitions to %s: it belongs to the cluster mirror %s, which follows the source's "+
 			"partitions. Add them at the source.", topic, state.Mirror)

@@ -22,6 +22,9 @@ func (c *Core) addMirrorTopics(t *step, m mirror.Mirror, r *mirror.Request, out 
 		switch {
 		case model.HoldsClusterState(req.Name):
 			res = fail(PolicyViolation, "The internal topic %s cannot be mirrored.", req.Name)
+		case r.Switch != "" && mirror.ClosedBy(t.img, req.Name) != r.Switch && !mirror.IsReadOnly(t.img, req.Name):
+			res = fail(PolicyViolation, "Topic %.249s is no longer fenced, so it may have new records. Run tidemark mirrors failback.",
+				req.Name)
 		case r.Action == mirror.Failback:
 			res = failBack(t, m, req)
 		case t.img.Topics.ByName[req.Name] == nil:
@@ -148,9 +151,11 @@ func failBack(t *step, m mirror.Mirror, r *mirror.TopicRequest) Result {
 			return res
 		}
 		putMirrorPartition(t, where, mirror.Partition{Permit: &mirror.Permit{From: r.Forks[i], BelowEpoch: r.PromotionEpoch, Fork: true,
-			Unsaved: r.Unsaved}})
+			Unsaved: r.Unsaved, Unstable: min(max(r.Unstable[where.index], 0), r.Forks[i])}})
 	}
-	putMirrorTopic(t, r.Name, mirror.Topic{Mirror: m.Name, State: mirror.Mirroring, SourceTopicID: r.SourceTopicID})
+	putMirrorTopic(t, r.Name, mirror.Topic{Mirror: m.Name, State: mirror.Mirroring, SourceTopicID: r.SourceTopicID,
+		RejoinedMs: t.env.Now.UnixMilli()})
+	putConfig(t, topicResource(r.Name), mirror.FenceConfig, "") // in the same batch, so that no write passes in between
 	return Result{}
 }
 
@@ -182,6 +187,15 @@ func changeMirrorTopics(t *step, m mirror.Mirror, r *mirror.Request, out *mirror
 		}
 		out.Topics = append(out.Topics, mirror.TopicResult{Name: topics[i].Name, State: state, Changed: len(t.records) > before})
 	}
+	if r.Action == mirror.Promote || r.Action == mirror.Failover {
+		recordUnownedACLs(t, m)
+	}
+	if r.Action == mirror.Failover { // the source may have more records, so only a failback can reverse the mirror
+		m.Switch = ""
+	}
+	if r.Action == mirror.Drain && r.Switch != "" && !m.Ended { // it lists the topics only for their ends
+		m.Draining = true
+	}
 	if whole {
 		m.Ended = m.Ended || r.Action == mirror.Promote || r.Action == mirror.Failover
 		m.Paused = r.Action == mirror.Pause || m.Paused && r.Action != mirror.Resume && (!m.Ended || out.More)
@@ -202,6 +216,8 @@ func checkMirrorAction(img *metadata.Image, m mirror.Mirror, action mirror.Actio
 		return Result{}
 	case !state.Follows():
 		return fail(PolicyViolation, "Cannot %s topic %s: it is %s.", action, r.Name, state.State)
+	case len(r.Ends) > 0 && (len(r.Ends) != len(topic.Partitions) || slices.Min(r.Ends) < 0):
+		return fail(InvalidRequest, "Topic %s needs a log end offset for each of its %d partitions.", r.Name, len(topic.Partitions))
 	case (action == mirror.Drain || action == mirror.Promote) && (m.Paused || state.State == mirror.Paused):
 		return fail(PolicyViolation, "Cannot promote topic %s while it is paused. Resume it first.", r.Name)
 	}
@@ -270,15 +286,21 @@ func applyMirrorAction(t *step, action mirror.Action, r *mirror.TopicRequest, wh
 		state.State, state.Promotion = mirror.Draining, promotion
 	case action == mirror.Promote, action == mirror.Failover:
 		state.State, state.Planned, state.PromotionEpoch = mirror.Promoting, action == mirror.Promote, highest+EpochHeadroom
+		state.PromotedMs = t.env.Now.UnixMilli()
 	}
 	for i, p := range topic.Partitions {
 		where := ref{topic, int32(i)}
 		s := mirror.PartitionOf(t.img, where.name())
 		if state.State != mirror.Draining {
-			s.Drained, s.DrainedEpoch = false, 0
+			s.Drained, s.DrainedEpoch, s.FinalEnd = false, 0, nil
+		} else if action == mirror.Drain && len(r.Ends) > 0 {
+			s.FinalEnd = &r.Ends[i]
 		}
 		if permit, ok := r.Permits[where.index]; ok && action == mirror.Truncate {
-			permit.Fork = false // only a failback knows the fork
+			permit.Fork, permit.Own, permit.Unstable = false, 0, 0 // only a failback or a revert knows the fork
+			if s.Permit != nil && s.Permit.From == permit.From {
+				permit.Own, permit.Unstable = s.Permit.Own, s.Permit.Unstable
+			}
 			s.Permit = &permit
 		}
 		s.Rebuild = s.Rebuild || action == mirror.Rebuild && slices.Contains(r.Rebuild, where.index)

@@ -4,6 +4,9 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"tidemark/internal/group"
+	"tidemark/internal/model"
 )
 
 // refusalQuiet limits how often a rejection is logged, because clients may retry in a loop.
@@ -35,4 +38,12 @@ func (c *Coordinator) LogTransactionsDisabled(id, client string, reason error) {
 	if loud && t.log != nil {
 		t.log.Warn("rejected a transactional producer: "+reason.Error(), "transactional.id", id[:min(len(id), 200)], "client", client)
 	}
+}
+
+// PendingProducers is group.Core.PendingProducers for the partitions that are loaded here.
+func (c *Coordinator) PendingProducers(topics map[string]bool) (ids []model.ProducerID) {
+	for _, l := range c.host.Leaderships() {
+		_ = l.Read(func(core *group.Core, _ time.Time) { ids = append(ids, core.PendingProducers(topics)...) })
+	}
+	return ids
 }

@@ -115,6 +115,7 @@ const (
 	CodeMirrorLagging          Code = "MIRROR_LAGGING"
 	CodeMirrorPaused           Code = "MIRROR_PAUSED"
 	CodeMirrorPromotion        Code = "MIRROR_PROMOTION_WAITING"
+	CodeMirrorFenced           Code = "MIRROR_SOURCE_FENCED"
 	CodeMirrorSync             Code = "MIRROR_SYNC_FAILING"
 	CodeMirrorStale            Code = "MIRROR_TOMBSTONES_MISSED"
 	CodeMirrorGap              Code = "MIRROR_RECORDS_MISSED"

@@ -181,6 +181,7 @@ var codeTable = []codeRow{
 	{code: CodeMirrorLagging,
 		meaning: "a mirror is a minute behind its source, or has been held up by a fault for 15 s; has the cause"},
 	{code: CodeMirrorPaused, meaning: "a mirror is paused"},
+	{code: CodeMirrorFenced, meaning: "an unfinished `tidemark mirrors switch` has fenced topics of this cluster"},
 	{code: CodeMirrorPromotion, meaning: "a promotion waits for the source's producers or transactions"},
 	{code: CodeMirrorSync, meaning: "a mirror has failed to copy topics, configs, group offsets or ACLs for 15 s"},
 	{code: CodeMirrorStale,

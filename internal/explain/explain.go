@@ -110,7 +110,7 @@ var detectFaults = []func(*inquiry){
 	checkFollowerRetention, checkConsumerRetention,
 	checkSlowDisks, checkSlowLinks, checkDemotions, checkReassignments, checkLinkLimits, checkFollowers, checkOfflinePartitions,
 	checkDegraded, checkProduceLatency, checkClientAddresses, checkUnreachedLeaders,
-	checkInternalTopics, checkConfigDrift, checkTieredStorage, checkMirrors,
+	checkInternalTopics, checkConfigDrift, checkTieredStorage, checkMirrors, checkMirrorFences,
 }
 
 // joinSymptoms adds what clients experience to the fault that explains it. A symptom without one becomes a finding.

@@ -51,7 +51,7 @@ func MirrorReason(r mirror.Reason) (cause, advice string) { // flat switch
 	case mirror.OpenTransaction:
 		return "a transaction is open in the source", "Let its producer finish, or wait for the transaction timeout."
 	case mirror.SourceActive:
-		return "producers still write to the source", "Stop them, or deny WRITE in the source."
+		return "producers still write to the source", "Stop them. Between Tidemark clusters, tidemark mirrors switch fences them."
 	case mirror.ConfirmingIdle:
 		return "the brokers are confirming that the source is idle", "That takes a few seconds."
 	case mirror.ClusterChanged:
@@ -68,7 +68,7 @@ func MirrorReason(r mirror.Reason) (cause, advice string) { // flat switch
 			"copy. To keep them, fail over. To copy the source's log instead, save them and run tidemark mirrors resume --rebuild " +
 			"--discard-unsaved."
 	case mirror.CannotSave:
-		return "lost-found cannot keep the records to discard", "Export them, and repeat the failback or resume --truncate with " +
+		return "lost-found cannot keep the records to discard", "Export them, and repeat the failback, revert or resume --truncate with " +
 			"--discard-unsaved."
 	case mirror.MissedMarker:
 		return "the source compacted a transaction marker before it was copied", "Copy the partition again with " +
@@ -228,7 +228,7 @@ func (q *inquiry) checkMirrorSync(s report.MirrorSync, explained bool) {
 			Sentence: fmt.Sprintf("The source of mirror %s has records that the promoted topics lack, such as offsets %d to %d of %s-%d",
 				s.Mirror, r.From, r.To-1, r.Topic, r.Partition),
 			Evidence: map[string]any{"lateRecords": s.LateRecords},
-			Advice: "Move the source's remaining producers here, and produce these records again if you need them. " +
-				"A failback, or deleting the mirror, ends this finding."}, nil)
+			Advice: "After a drill or a mistaken failover, run tidemark mirrors revert here. Otherwise move the source's remaining " +
+				"producers here, and produce these records again if you need them; a failback then ends this finding."}, nil)
 	}
 }

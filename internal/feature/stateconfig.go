@@ -86,6 +86,7 @@ var stateConfigs = []StateConfig{
 	// The metadata sync writes these as a client. They decide which ACLs a mirror may delete.
 	{Resource: onBrokers, Name: mirror.ConfigPrefix, ClientWrites: true, NeedsAlter: true, Visibility: NameOnly, Journaled: true},
 	{Resource: onTopic, Name: mirror.TopicConfig, Journaled: true, Hint: mirrorHint},
+	{Resource: onTopic, Name: mirror.FenceConfig, Journaled: true, Hint: mirrorHint},
 	{Resource: onTopic, Name: mirror.PartitionConfigPrefix, Hint: mirrorHint}, // a failover would fill the journal
 
 	{Resource: onBrokers, Name: metadata.StoreIDConfig, Journaled: true, Legacy: Ignore},

@@ -18,6 +18,7 @@ var Capabilities = []*Capability{
 	TieredStorage,
 	MinRacks,
 	TierDisabling,
+	MirrorSwitch,
 }
 
 // Coordinators are transactions and KIP-848 groups. Releases up to 0.2 list both levels without implementing them,
@@ -84,6 +85,17 @@ var Mirrors = &Capability{
 	Disable:   "promote, fail over or delete the mirror topics, and run `tidemark mirrors delete` for every mirror",
 	Otherwise: "accept writes to mirror topics, which then cannot follow their source again",
 	Page:      "mirrors.md#pause-or-delete-a-mirror",
+}
+
+// MirrorSwitch is in use only while a switch or a revert runs. Both leave state that release 0.4 understands.
+var MirrorSwitch = &Capability{
+	Name:      mirror.SwitchCapability,
+	Title:     "mirror switches and reverts",
+	Since:     "0.5",
+	InUse:     func(img *metadata.Image) (string, bool) { return firstOf("mirror", mirror.Switching(img)) },
+	Disable:   "finish or cancel `tidemark mirrors switch`, and let `tidemark mirrors revert` finish with all replicas online",
+	Otherwise: "accept writes to fenced topics, or keep the records of a drill",
+	Page:      "mirror-failover.md#planned-switch",
 }
 
 // TieredStorage is remote.storage.enable. Apache Kafka's registration does not show whether it has a plug-in.

@@ -94,3 +94,17 @@ func supersede(list []pendingOffset) {
 		list[i].superseded = true
 	}
 }
+
+// PendingProducers lists the producers whose open transaction has offsets of one of the topics, sorted.
+func (c *Core) PendingProducers(topics map[string]bool) (ids []model.ProducerID) {
+	for id, keys := range c.transactions {
+		for k := range keys {
+			if topics[k.tp.Topic] {
+				ids = append(ids, id)
+				break
+			}
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}

@@ -38,6 +38,7 @@ var layers = map[string]int{
 	"config": 5, "node": 5, "cli": 5, "ops": 5, "console": 5,
 	"backup":               5,
 	"mirror/metasync":      5,
+	"mirror/switchover":    5,
 	"tier/inventory":       3,
 	"diagnosis/requestlog": 3, "diagnosis/probe": 3, "diagnosis/history": 3, "diagnosis/metrics": 4,
 	"share": 1, "share/sharefetch": 3, "api/share": 4,
@@ -67,7 +68,7 @@ var sameLayer = map[string][]string{
 	"txn":         {"metadata"}, "txn/txncoord": {"purgatory", "partition", "corehost"},
 	"quorum": {"journal", "observer"},
 
-	"mirror": {"metadata", "producer", "replica"}, "mirror/mirrorfetch": {"partition", "purgatory"},
+	"mirror": {"acl", "metadata", "producer", "replica"}, "mirror/mirrorfetch": {"partition", "purgatory"},
 
 	"tier/layout": {"objstore"}, "tier/remotelog": {"partition"},
 
@@ -87,9 +88,9 @@ var sameLayer = map[string][]string{
 	"status":         {"api", "server"}, "diagnosis/bundle": {"status"},
 	"admin":             {"auth", "server", "status", "diagnosis/metrics"},
 	"diagnosis/metrics": {"server", "status"}, "diagnosis/history": {"journal"},
-	"backup": {"ops"}, "mirror/metasync": {"ops"},
+	"backup": {"ops"}, "mirror/metasync": {"ops"}, "mirror/switchover": {"ops"},
 	"node": {"config", "console", "mirror/metasync", "ops"},
-	"cli":  {"backup", "config", "console", "mirror/metasync", "node", "ops"}, "console": {"ops"},
+	"cli":  {"backup", "config", "console", "mirror/metasync", "mirror/switchover", "node", "ops"}, "console": {"ops"},
 	"explain": {"effect", "feature", "health", "pipeline", "placement", "metadata", "recovery", "replica", "controller", "trustedtime",
 		"diagnosis/replicastate", "diagnosis/report", "mirror"},
 	"diagnosis/replicastate": {"replica", "pipeline"},

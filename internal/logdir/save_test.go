@@ -31,7 +31,7 @@ func savedReplica(t *testing.T, log *slog.Logger) (r *Replica, items func() int)
 		t.Fatal(err)
 	}
 	r = ds.Replicas()[0]
-	if err := r.Save(p, 1); err != nil {
+	if err := r.Save(p, 1, 1); err != nil {
 		t.Fatal(err)
 	}
 	return r, func() int { all, _ := lostfound.List(fs, "lost-found"); return len(all) }
@@ -40,13 +40,13 @@ func savedReplica(t *testing.T, log *slog.Logger) (r *Replica, items func() int)
 // A restart or a new leader epoch between the save and the truncation makes the leader save again.
 func TestRepeatedSavePinsOneCopy(t *testing.T) {
 	r, items := savedReplica(t, slog.New(slog.DiscardHandler))
-	if err := r.Save(r.P, 1); err != nil || items() != 1 {
+	if err := r.Save(r.P, 1, 1); err != nil || items() != 1 {
 		t.Errorf("the same records: %d items, %v", items(), err)
 	}
-	if err := r.Save(r.P, 0); !errors.Is(err, mirror.ErrCannotSave) {
+	if err := r.Save(r.P, 0, 0); !errors.Is(err, mirror.ErrCannotSave) {
 		t.Errorf("from an earlier offset: %v", err)
 	}
-	if err := errors.Join(produce(r.P), r.Save(r.P, 1)); !errors.Is(err, mirror.ErrCannotSave) {
+	if err := errors.Join(produce(r.P), r.Save(r.P, 1, 1)); !errors.Is(err, mirror.ErrCannotSave) {
 		t.Errorf("with a further record: %v", err)
 	}
 }

@@ -81,8 +81,9 @@ const (
 type Reset struct {
 	To model.Offset
 	// Restart empties the log and starts it at To. Otherwise the records from To on are saved and then truncated.
-	Restart bool
-	Unsaved bool // see Permit
+	Restart  bool
+	Unsaved  bool         // see Permit
+	Unstable model.Offset // see Permit
 }
 
 // Copier decides for one partition, as long as one broker leads it. It is not safe for concurrent use.
@@ -306,10 +307,13 @@ func (c *Copier) Report(l Local, now time.Time) (r Report, needed bool) {
 		r.Truncates = &Divergence{Range{c.reset.To, l.End}, l.epochBefore(l.End)}
 	}
 	r.Agreed = (p.Permit != nil || p.Suspect) && c.phase == copying && l.Followed
+	if p.Permit != nil && p.Permit.Own > 0 && !l.FullISR { // a replica with the reverted records could still be elected
+		r.Agreed = false
+	}
 	// The new copy has the same epochs, so a follower that missed the restart would keep its old records.
 	r.Rebuilt = p.Rebuild && l.End == 0 && l.Followed && l.FullISR
 	if drained := c.drained(l, now); c.cfg.Topic.State == Draining && drained != (p.Drained && p.DrainedEpoch == l.Epoch) {
-		r.Drained = &drained
+		r.Drained, r.Switch = &drained, c.cfg.Mirror.Switch
 	}
 	needed = r != Report{} && c.cfg.Topic.Follows()
 	r.LeaderEpoch = l.Epoch

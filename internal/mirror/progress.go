@@ -60,6 +60,9 @@ func newProgress(sinceMs int64, now time.Time) progress {
 // confirmEnd starts the check that a quiet source really is at its end. The high watermark in a new leader's fetch
 // responses can be below the committed records, whereas ListOffsets fails until it is not (KIP-207).
 func (c *Copier) confirmEnd(l Local, now time.Time) {
+	if c.cfg.Mirror.Switch != "" {
+		return
+	}
 	if c.cfg.Topic.State == Draining && l.End >= c.target(l) && now.Sub(c.changedAt) >= quietPeriod &&
 		c.confirmedAt.Sub(c.changedAt) < quietPeriod {
 		c.confirming = true
@@ -208,6 +211,8 @@ func (c *Copier) explain(l Local, now time.Time) (Reason, string) { // flat swit
 		return AwaitsReplicas, ""
 	case draining && c.awaitsMarker(l):
 		return OpenTransaction, ""
+	case draining && c.cfg.Mirror.Switch != "":
+		return c.explainSwitch(l), ""
 	case draining && (c.confirmedAt.Sub(c.changedAt) < quietPeriod || c.sourceEnd < l.End):
 		if now.Sub(c.writtenAt) < quietPeriod {
 			return SourceActive, ""
@@ -238,6 +243,7 @@ func (c *Copier) Status(l Local, now time.Time) Status {
 	case !c.cfg.Copies():
 		s.State = Paused
 	}
+	s.Reverting = c.hasOwnRecords(l)
 	s.Reason, s.Detail = c.explain(l, now)
 	s.OpenTransactions, s.Divergence, s.Drained = l.OpenTxns, c.divergence, p.Drained && p.DrainedEpoch == l.Epoch
 	if s.SourceEnd != model.NoOffset {

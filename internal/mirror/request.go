@@ -23,6 +23,14 @@ const (
 	Truncate  Action = "truncate" // Topics with Permits
 	Rebuild   Action = "rebuild"  // Topics with Rebuild
 	Delete    Action = "delete"
+	Revert    Action = "revert" // Topics: makes promoted topics follow the same source again
+
+	// The steps of a switch, with Switch. The standby gets the first three, and the source the others.
+	BeginSwitch  Action = "begin-switch"
+	CancelSwitch Action = "cancel-switch"
+	EndSwitch    Action = "end-switch"
+	SetFence     Action = "fence" // Topics, Closed, Producers; Settings and SourceClusterID of the reverse mirror
+	LiftFence    Action = "unfence"
 )
 
 // Request changes a mirror. Without Topics, Pause, Resume, Drain, Promote and Failover apply to the whole mirror.
@@ -33,6 +41,14 @@ type Request struct {
 	SourceClusterID string         `json:"sourceClusterId,omitempty"`
 	Topics          []TopicRequest `json:"topics,omitempty"`
 	ValidateOnly    bool           `json:"validateOnly,omitempty"`
+
+	// Switch is the ID of the switch that the request belongs to.
+	Switch string `json:"switch,omitempty"`
+	// Closed and Producers are those of a Fence.
+	Closed    bool               `json:"closed,omitempty"`
+	Producers []model.ProducerID `json:"producers,omitempty"`
+	// ACLs is the promoted cluster's ACLBaseline, for Failback.
+	ACLs []string `json:"acls,omitempty"`
 }
 
 // Promotion returns the Topic.Promotion of a Drain, which a repeated request keeps.
@@ -56,9 +72,13 @@ type TopicRequest struct {
 	Configs           map[string]string `json:"configs,omitempty"`
 
 	// Failback: the source's Topic.PromotionEpoch, and its Takeover.Fork by partition.
-	PromotionEpoch model.LeaderEpoch `json:"promotionEpoch,omitempty"`
-	Forks          []model.Offset    `json:"forks,omitempty"`
-	Unsaved        bool              `json:"unsaved,omitempty"` // see Permit; also for Rebuild
+	PromotionEpoch model.LeaderEpoch      `json:"promotionEpoch,omitempty"`
+	Forks          []model.Offset         `json:"forks,omitempty"`
+	Unsaved        bool                   `json:"unsaved,omitempty"`  // see Permit; also for Rebuild
+	Unstable       map[int32]model.Offset `json:"unstable,omitempty"` // see Permit
+
+	// Ends has Partition.FinalEnd by partition, for the Drain of a switch.
+	Ends []model.Offset `json:"ends,omitempty"`
 
 	Permits map[int32]Permit `json:"permits,omitempty"`
 	Rebuild []int32          `json:"rebuild,omitempty"`
@@ -97,6 +117,7 @@ type Report struct {
 	SuspectFrom *model.Offset `json:"suspectFrom,omitempty"`
 	Rebuilt     bool          `json:"rebuilt,omitempty"`
 	Drained     *bool         `json:"drained,omitempty"`
+	Switch      string        `json:"switch,omitempty"` // the switch that Drained refers to
 	Takeover    *Takeover     `json:"takeover,omitempty"`
 }
 

@@ -60,6 +60,10 @@ type Settings struct {
 	SourceReplication bool `json:"sourceReplication,omitempty"`
 	// Configs are set on every mirror topic, and take precedence over the source's.
 	Configs map[string]string `json:"configs,omitempty"`
+	// LocalConfigs are topic configs that keep this cluster's values, because the source's were chosen for a standby.
+	LocalConfigs []string `json:"localConfigs,omitempty"`
+	// Reversed means that a switch or a failback derived the settings from those of the opposite mirror.
+	Reversed bool `json:"reversed,omitempty"`
 	// SyncIntervalMs is the pause between two rounds of the metadata sync; 0 for the default.
 	SyncIntervalMs int64 `json:"syncIntervalMs,omitempty"`
 }
@@ -94,6 +98,8 @@ type Mirror struct {
 	Draining bool `json:"draining,omitempty"`
 	// Ended means that the whole mirror was promoted or failed over. It accepts no new topics.
 	Ended bool `json:"ended,omitempty"`
+	// Switch is the ID of an unfinished switch to this cluster. Only the source's fence then proves that a partition is drained.
+	Switch string `json:"switch,omitempty"`
 	// OwnProducerIDs is the position of this cluster's allocator before the mirror was created.
 	OwnProducerIDs model.ProducerID `json:"ownProducerIds,omitempty"`
 }
@@ -106,6 +112,7 @@ type Mirror struct {
 //	Mirroring, Paused, Draining -> Promoting   failover
 //	Promoting  -> Promoted                     every leader has committed its takeover
 //	Promoted, or an ordinary topic -> Mirroring    failback
+//	Promoted   -> Mirroring                    revert
 type State string
 
 // The states.
@@ -130,6 +137,10 @@ type Topic struct {
 	Promotion uint32 `json:"promotion,omitempty"`
 	// Planned distinguishes a promotion from a failover.
 	Planned bool `json:"planned,omitempty"`
+	// PromotedMs is when the promotion or failover began, in Unix milliseconds; 0 if release 0.4 decided it.
+	PromotedMs int64 `json:"promotedMs,omitempty"`
+	// RejoinedMs is when a failback, a switch or a revert made a writable topic follow the source.
+	RejoinedMs int64 `json:"rejoinedMs,omitempty"`
 }
 
 // Follows reports whether the source is the topic's writer. An unknown state counts, so that the topic stays read-only.
@@ -150,6 +161,10 @@ type Permit struct {
 	Fork bool `json:"fork,omitempty"`
 	// Unsaved allows it even if lost-found cannot keep all the records.
 	Unsaved bool `json:"unsaved,omitempty"`
+	// Unstable is the promoted cluster's Takeover.Unstable. Those offsets are saved too, because their commit markers may be discarded.
+	Unstable model.Offset `json:"unstable,omitempty"`
+	// Own is the promotion epoch of a reverted topic. The permit then covers only what this cluster wrote from that epoch on.
+	Own model.LeaderEpoch `json:"own,omitempty"`
 }
 
 // Takeover is the outcome of a partition's promotion.
@@ -160,6 +175,8 @@ type Takeover struct {
 	// SourceEnd is the source's last known high watermark, or -1.
 	SourceEnd model.Offset `json:"sourceEnd"`
 	Aborted   int          `json:"aborted,omitempty"` // transactions
+	// Unstable counts the offsets from the first record of those transactions to the fork.
+	Unstable model.Offset `json:"unstable,omitempty"`
 }
 
 // Partition is what must outlive a partition's leader. Most partitions have none of it.
@@ -184,6 +201,8 @@ type Partition struct {
 	SuspectFrom *model.Offset `json:"suspectFrom,omitempty"`
 	// RebuiltMs is when the last rebuild emptied the log, in Unix milliseconds.
 	RebuiltMs int64 `json:"rebuiltMs,omitempty"`
+	// FinalEnd is the log end of the fenced source during a switch.
+	FinalEnd *model.Offset `json:"finalEnd,omitempty"`
 	// Drained means that the source is idle, everything is committed here and no transaction awaits its marker.
 	Drained bool `json:"drained,omitempty"`
 	// DrainedEpoch is the leader epoch in which that was true.
@@ -266,14 +285,14 @@ func PartitionOf(img *metadata.Image, tp model.TopicPartition) Partition {
 // IsStateConfig reports whether a config of a resource holds the state of a mirror.
 func IsStateConfig(t metadata.ResourceType, name string) bool {
 	if t == metadata.TopicResource {
-		return name == TopicConfig || strings.HasPrefix(name, PartitionConfigPrefix)
+		return name == TopicConfig || name == FenceConfig || strings.HasPrefix(name, PartitionConfigPrefix)
 	}
 	rest, ok := strings.CutPrefix(name, ConfigPrefix)
 	return t == metadata.BrokerResource && ok && !strings.Contains(rest, ".")
 }
 
 // Encode returns the value of a state config.
-func Encode[T Mirror | Topic | Partition](state T) string {
+func Encode[T Mirror | Topic | Partition | Fence](state T) string {
 	text, _ := json.Marshal(state) // these types cannot fail
 	return string(text)
 }

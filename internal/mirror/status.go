@@ -90,6 +90,9 @@ type Status struct {
 	Reason Reason `json:"reason,omitempty"`
 	Detail string `json:"detail,omitempty"` // may quote the source
 
+	// Reverting means that the log still has records of a drill.
+	Reverting bool `json:"reverting,omitempty"`
+
 	OpenTransactions int          `json:"openTransactions,omitempty"`
 	Drained          bool         `json:"drained,omitempty"`
 	Divergence       *Divergence  `json:"divergence,omitempty"`

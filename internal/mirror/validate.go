@@ -36,6 +36,8 @@ func (c *Copier) Located(at Location, l Local, now time.Time) {
 		c.failf(NoSourceLeader, now, "the partition has no leader at the source")
 	case at.Epoch > maxSourceEpoch:
 		c.failf(SourceError, now, "the source's leader epoch %d is too large", at.Epoch)
+	case c.hasOwnRecords(l):
+		c.discardOwnRecords(at, l, now)
 	case c.identified && c.suspected() && c.cfg.Partition.Rebuild && l.End > 0: // the epochs of a restored source prove nothing
 		c.sourceEpoch = at.Epoch
 		c.plan(Reset{Restart: true})
@@ -126,8 +128,8 @@ func (c *Copier) diverged(from model.Offset, l Local, now time.Time) {
 	}
 	c.divergence = &Divergence{Range{from, l.End}, last}
 	switch {
-	case permit != nil && from >= permit.From && last < permit.BelowEpoch:
-		c.planTruncation(Reset{To: from, Unsaved: permit.Unsaved}, l)
+	case permit != nil && permit.Own == 0 && from >= permit.From && last < permit.BelowEpoch:
+		c.planTruncation(Reset{To: from, Unsaved: permit.Unsaved, Unstable: permit.Unstable}, l)
 	case c.cfg.Mirror.FollowTruncation && c.identified: // without an ID, it may be another topic
 		c.planTruncation(Reset{To: from}, l)
 	default:

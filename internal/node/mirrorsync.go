@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -23,7 +24,8 @@ const sourceResponseMax = 16 << 20
 func (b *brokers) openMirrorSync(o Options, id identity) {
 	clientID := fmt.Sprintf("tidemark-mirror-sync-%d", b.cfg.NodeID)
 	b.mirrorSync = metasync.New(metasync.Config{Self: b.cfg.NodeID, ClusterID: id.cluster, Image: b.observer.Image,
-		Log: o.Log.With("logger", "mirror"),
+		Log:          o.Log.With("logger", "mirror"),
+		LastProduced: func() map[string]time.Time { return b.broker.LastProduced() },
 		Local: func() (*ops.Admin, error) {
 			e, ok := b.observer.Image().Endpoint(b.cfg.NodeID, b.cfg.InterBrokerListener)
 			if !ok {
@@ -40,6 +42,7 @@ func (b *brokers) openMirrorSync(o Options, id identity) {
 			return ops.ConnectWithin(s.Source, options, func() peer.ResponseMemory { return b.sourceMemory.Lease(name) })
 		}})
 	b.observer.Subscribe(b.mirrorSync.Apply)
+	b.observer.Subscribe(b.txns.FencesChanged)
 }
 
 // mirrorRequests adapts the service to the admin API.

@@ -52,6 +52,7 @@ func (a *Admin) Catalog(ctx context.Context, names []string) (Catalog, error) {
 func topicState(rt kmsg.MetadataResponseTopic) TopicState {
 	t := TopicState{Name: *cmp.Or(rt.Topic, new(string)), ID: rt.TopicID, Internal: rt.IsInternal}
 	for _, p := range rt.Partitions {
+		t.LeaderEpoch = max(t.LeaderEpoch, p.LeaderEpoch)
 		t.Partitions = append(t.Partitions, PartitionState{Partition: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR})
 	}
 	slices.SortFunc(t.Partitions, func(a, b PartitionState) int { return cmp.Compare(a.Partition, b.Partition) })

@@ -1,9 +1,11 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -36,13 +38,56 @@ type FailbackPlan struct {
 	Following []string `json:"following"`
 	// Discard are the offsets that only this cluster has. They go to lost-found.
 	Discard []report.MirrorRange `json:"discard"`
+	// Lost is set by switchover.CountLosses.
+	Lost *LostRecords `json:"lost,omitempty"`
+	// Produced has the time in milliseconds since producers wrote to a topic here, if they did so after the failover and within
+	// report.QuietPeriod. This cluster may then still be in production.
+	Produced map[string]int64 `json:"producedAgoMs,omitempty"`
 	// CappedGroups have committed offsets in Discard, which are lowered to the fork.
 	CappedGroups []string `json:"cappedGroups"`
 	Warnings     []string `json:"warnings,omitempty"`
 
 	exists   bool
+	acls     []string // the promoted cluster's baseline
 	requests []mirror.TopicRequest
 	forks    Offsets
+}
+
+// LostRecords counts the committed records that a failback takes from read_committed consumers.
+type LostRecords struct {
+	Records int64 `json:"committedRecords"`
+	// BelowFork are those of them that stay in the log as aborted records, because their commit marker is discarded.
+	BelowFork int64 `json:"belowFork"`
+}
+
+// Unstable returns how many offsets before a partition's fork the transactions begin that were open at the fork.
+func (p *FailbackPlan) Unstable(topic string, partition int32) model.Offset {
+	for _, r := range p.requests {
+		if r.Name == topic {
+			return r.Unstable[partition]
+		}
+	}
+	return 0
+}
+
+// FailbackRequest makes a topic follow the promoted topic t.
+func FailbackRequest(t report.MirrorTopic) mirror.TopicRequest {
+	r := mirror.TopicRequest{Name: t.Topic, SourceTopicID: t.TopicID, PromotionEpoch: t.PromotionEpoch,
+		Unstable: map[int32]model.Offset{}}
+	for _, s := range t.Statuses {
+		if s.Takeover == nil { // it was added after the promotion
+			continue
+		}
+		r.Forks = append(r.Forks, s.Takeover.Fork)
+		unstable := s.Takeover.Unstable
+		for _, a := range s.Aborted { // release 0.4 reports only these
+			unstable = max(unstable, s.Takeover.Fork-a.First)
+		}
+		if unstable > 0 {
+			r.Unstable[s.Partition] = unstable
+		}
+	}
+	return r
 }
 
 // ProblemsError joins the problems of a source check, or returns nil.
@@ -62,12 +107,17 @@ func (a *Admin) PlanFailback(ctx context.Context, f Failback) (*FailbackPlan, er
 	p := &FailbackPlan{Mirror: f.Mirror, Settings: f.Settings, Topics: []string{}, Following: []string{},
 		Discard: []report.MirrorRange{}, forks: Offsets{}}
 	existing, err := a.Mirror(ctx, f.Mirror)
-	switch p.exists = err == nil; {
+	p.exists = err == nil
+	reopens := p.exists && existing.State == mirror.Promoted
+	switch {
 	case !p.exists && !errors.Is(err, kerr.ResourceNotFound):
 		return nil, err
-	case p.exists && existing.State == mirror.Promoted:
-		return nil, fmt.Errorf("mirror %s already exists in this cluster and is promoted; run failback on the other cluster, or, "+
-			"if that one was promoted last, delete this mirror first or choose a new name", f.Mirror)
+	case reopens && existing.SettingsHidden:
+		return nil, fmt.Errorf("reusing mirror %s requires DESCRIBE_CONFIGS on the cluster, to read its settings", f.Mirror)
+	case reopens:
+		f.Settings = reopenedSettings(existing.Settings, f.Settings)
+	default:
+		f.Settings.Reversed = true
 	}
 	check, err := a.CheckSource(ctx, SourceCheck{Mirror: f.Mirror, Settings: f.Settings, Failback: true})
 	if err == nil {
@@ -81,7 +131,7 @@ func (a *Admin) PlanFailback(ctx context.Context, f Failback) (*FailbackPlan, er
 	case p.exists && existing.SourceClusterID != check.SourceClusterID:
 		return nil, fmt.Errorf("mirror %s already follows another cluster, %s; choose another name", f.Mirror, existing.SourceClusterID)
 	}
-	if p.exists && !retainsAsRequested(existing.Settings, f.Settings) {
+	if p.exists && !reopens && !retainsAsRequested(existing.Settings, f.Settings) {
 		return nil, fmt.Errorf("mirror %s already exists with other --keep-records or --config settings, or with ones that "+
 			"this principal may not see; change them with tidemark mirrors alter, or choose another name", f.Mirror)
 	}
@@ -89,11 +139,17 @@ func (a *Admin) PlanFailback(ctx context.Context, f Failback) (*FailbackPlan, er
 	if err != nil {
 		return nil, err
 	}
-	if p.SourceClusterID, p.Settings = check.SourceClusterID, existing.Settings; !p.exists {
+	p.SourceClusterID, p.Settings, p.acls = check.SourceClusterID, existing.Settings, check.Failback.ACLBaseline
+	if !p.exists || reopens {
 		p.Settings = failbackSettings(f, check.Failback, promoted)
 	}
 	if err := p.addTopics(ctx, a, promoted, existing, f.Unsaved); err != nil {
 		return nil, err
+	}
+	p.addProduced(check.Produced, promoted)
+	if p.Settings.ACLs && len(p.acls) == 0 && len(p.Topics) > 0 {
+		p.Warnings = append(p.Warnings, "the source has no record of its ACLs at the failover, as with release 0.4; ACLs that were "+
+			"revoked there since then stay in this cluster")
 	}
 	if err := p.checkRetention(check.Shorter, f.FollowRetention); err != nil {
 		return nil, err
@@ -102,6 +158,29 @@ func (a *Admin) PlanFailback(ctx context.Context, f Failback) (*FailbackPlan, er
 		err = p.create(ctx, a, true)
 	}
 	return p, err
+}
+
+// reopenedSettings applies what a failback names to the settings that an ended mirror has kept.
+func reopenedSettings(s, given mirror.Settings) mirror.Settings {
+	s.Source, s.Credentials = given.Source, cmp.Or(given.Credentials, s.Credentials)
+	s.KeepRecords = s.KeepRecords || given.KeepRecords
+	configs := map[string]string{}
+	maps.Copy(configs, s.Configs)
+	maps.Copy(configs, given.Configs)
+	s.Configs = configs
+	return s
+}
+
+// addProduced compares ages, so that the two clusters' clocks need not agree.
+func (p *FailbackPlan) addProduced(ages map[string]int64, promoted []report.MirrorTopic) {
+	p.Produced = map[string]int64{}
+	for _, t := range promoted {
+		age, recent := ages[t.Topic]
+		sinceFailover := t.PromotedAgoMs == 0 || age < t.PromotedAgoMs
+		if recent && sinceFailover && slices.ContainsFunc(p.Discard, func(r report.MirrorRange) bool { return r.Topic == t.Topic }) {
+			p.Produced[t.Topic] = age
+		}
+	}
 }
 
 // retainsAsRequested reports whether an existing mirror has the retention settings that a further failback names.
@@ -141,11 +220,13 @@ func selectPromoted(all []report.MirrorTopic, names []string) ([]report.MirrorTo
 
 // failbackSettings reverses the promoted mirror. Its replication factor and configs suit the other cluster, so they are not taken.
 func failbackSettings(f Failback, from *report.Mirror, topics []report.MirrorTopic) mirror.Settings {
-	s, old := f.Settings, from.Settings
-	if s.Groups, s.ExcludeGroups, s.ACLs = old.Groups, old.ExcludeGroups, old.ACLs; from.SettingsHidden {
+	s := from.Settings.Reverse(f.Settings)
+	if from.SettingsHidden {
 		s.Groups = []string{".*"}
 	}
-	s.Topics, s.ExcludeTopics, s.SyncIntervalMs = old.Topics, old.ExcludeTopics, old.SyncIntervalMs
+	if f.FollowRetention {
+		s.LocalConfigs = nil
+	}
 	if len(f.Topics) > 0 || from.SettingsHidden || from.State != mirror.Promoted {
 		s.Topics, s.ExcludeTopics = nil, nil
 		for _, t := range topics {
@@ -162,12 +243,8 @@ func (p *FailbackPlan) addTopics(ctx context.Context, a *Admin, promoted []repor
 		return err
 	}
 	for _, t := range promoted {
-		r := mirror.TopicRequest{Name: t.Topic, SourceTopicID: t.TopicID, PromotionEpoch: t.PromotionEpoch, Unsaved: unsaved}
-		for _, s := range t.Statuses {
-			if s.Takeover != nil { // else it was added after the promotion
-				r.Forks = append(r.Forks, s.Takeover.Fork)
-			}
-		}
+		r := FailbackRequest(t)
+		r.Unsaved = unsaved
 		local, exists := catalog.Topics[t.Topic]
 		switch {
 		case !exists:
@@ -208,7 +285,8 @@ func (p *FailbackPlan) addDiscard(ctx context.Context, a *Admin, promoted []repo
 	}
 	for _, tp := range sortedPartitions(ends) {
 		if model.LeaderEpoch(ends[tp].LeaderEpoch) >= promotion[tp.Topic] { // the controller rejects this too
-			return fmt.Errorf("topic %s was promoted here after it was in the source; run failback on the other cluster", tp.Topic)
+			return fmt.Errorf("topic %s was promoted here after it was in the source; to end a drill or undo that failover, run "+
+				"tidemark mirrors revert here; the other cluster needs a failback only if its clients have moved here", tp.Topic)
 		}
 		if fork, end := p.forks[tp], ends[tp].Offset; end > fork {
 			p.Discard = append(p.Discard, report.MirrorRange{Topic: tp.Topic, Partition: tp.Partition,
@@ -244,13 +322,19 @@ func (a *Admin) Failback(ctx context.Context, p *FailbackPlan) error {
 	if err == nil && !p.exists {
 		err = p.create(ctx, a, false)
 	}
-	if err != nil || len(p.requests) == 0 {
+	if err != nil {
 		return err
 	}
-	results, err := a.AlterMirror(ctx, mirror.Request{Action: mirror.Failback, Mirror: p.Mirror, Topics: p.requests})
+	results, err := a.AlterMirror(ctx, mirror.Request{Action: mirror.Failback, Mirror: p.Mirror, Topics: p.requests,
+		Settings: &p.Settings, ACLs: p.acls})
 	if err != nil {
 		return fmt.Errorf("the failback is incomplete: %w; run the command again to resume", err)
 	}
+	return TopicsError(results)
+}
+
+// TopicsError joins the errors of the topics that a mirror request has rejected, or returns nil.
+func TopicsError(results []mirror.TopicResult) error {
 	var problems []report.MirrorProblem
 	for _, r := range results {
 		if r.Error != "" {

@@ -110,6 +110,10 @@ type SourceCheck struct {
 	Quick bool `json:"quick,omitempty"`
 	// Failback looks for the source's mirror of this cluster, and checks the topics that it has promoted.
 	Failback bool `json:"failback,omitempty"`
+	// Revert checks that the mirror's promoted topics can follow the source again.
+	Revert bool `json:"revert,omitempty"`
+	// Reverse checks the mirror that a switch will start, whose topics are still writable here.
+	Reverse bool `json:"reverse,omitempty"`
 }
 
 // CheckSource has every live broker connect to the source, because each has its own credentials and routes. One of them
@@ -143,6 +147,15 @@ func (a *Admin) CheckSource(ctx context.Context, c SourceCheck) (report.MirrorCh
 			return report.MirrorCheck{}, fmt.Errorf("broker %d: %w", ids[i], err)
 		}
 	}
+	produced := map[string]int64{}
+	for _, r := range results {
+		for topic, age := range r.Produced {
+			if youngest, known := produced[topic]; !known || age < youngest {
+				produced[topic] = age
+			}
+		}
+	}
+	results[0].Produced = produced
 	return results[0], nil
 }
 

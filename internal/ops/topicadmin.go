@@ -84,10 +84,11 @@ func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32,
 
 // TopicState is a topic's metadata.
 type TopicState struct {
-	Name       string
-	ID         [16]byte
-	Internal   bool
-	Partitions []PartitionState // sorted
+	Name        string
+	ID          [16]byte
+	Internal    bool
+	Partitions  []PartitionState // sorted
+	LeaderEpoch int32            // the highest of the partitions
 }
 
 // PartitionState is a partition's metadata. Only AddReplicaDetails fills the fields after ISR.

@@ -197,6 +197,9 @@ func (p *Partition) writeRun(data []byte, run []LeaderBatch, at stamp, a Append,
 	for i := range run {
 		run[i].Result.Base, run[i].Result.Last = run[i].batch.BaseOffset(), run[i].batch.LastOffset()
 	}
+	if !run[0].batch.Control() {
+		p.produced.Store(now.UnixMilli())
+	}
 	return p.publishAppend(data, info, now, a.AcksAll)
 }
 
@@ -277,6 +280,13 @@ func (p *Partition) admitAppend(b record.Batch, a Append) (producer.Verdict, sta
 		}
 	}
 	v, err := p.mu.producers.CheckGuarded(b, a.Origin, a.Guard)
+	// The retry of a batch that is in the log still succeeds, because the other cluster gets that batch.
+	if p.mu.fence != "" && !b.Control() && !v.Duplicate {
+		return producer.Verdict{}, at, fmt.Errorf("%s: %w", p.tp, ErrFenced)
+	}
+	if errors.Is(err, producer.ErrOutOfOrderSequence) && p.cameFromSourceLocked(b) {
+		err = fmt.Errorf("%w: %w", ErrSourceProducer, err)
+	}
 	return v, at, err
 }
 

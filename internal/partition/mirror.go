@@ -17,6 +17,8 @@ var (
 	ErrReadOnly = mirror.ErrReadOnly
 	// ErrPromoting rejects them until the takeover is committed. Clients retry.
 	ErrPromoting = errors.New("the mirror topic is being promoted")
+	// ErrSourceProducer rejects a producer whose earlier batches stayed in the source. It continues with a new epoch.
+	ErrSourceProducer = errors.New("the producer's sequence numbers belong to the mirror's source")
 )
 
 // MirrorRole says who writes to a partition. The zero value means producers.
@@ -27,12 +29,18 @@ type MirrorRole struct {
 	Rebuilds  bool // an operator has requested a new copy of the whole log
 	// Truncated is what a leader has discarded on purpose; see mirror.Partition.
 	Truncated mirror.Divergence
+	// Fence is the ID of the switch for which producers are rejected. It also changes within a leader epoch; see SetFence.
+	Fence string
+	// Revert is the permit of an unfinished revert, or the zero value.
+	Revert mirror.Permit
+	// PromotionEpoch is that of a promoted topic, or 0.
+	PromotionEpoch model.LeaderEpoch
 }
 
 // Saver is a Keeper that can also guarantee a copy.
 type Saver interface {
-	// Save durably copies all records from off on, and keeps the copy until an operator removes it.
-	Save(p *Partition, off model.Offset) error
+	// Save durably copies all records from an offset on, for a truncation at off, and keeps the copy until an operator removes it.
+	Save(p *Partition, from, off model.Offset) error
 }
 
 // mirroring is the state of a replica that rejects local writers.
@@ -43,6 +51,7 @@ type mirroring struct {
 }
 
 func (p *Partition) setMirrorLocked(r MirrorRole) {
+	p.mu.fence, p.mu.promotion = r.Fence, r.PromotionEpoch
 	if p.mu.mirror = nil; r.Copies || r.TakesOver {
 		p.mu.mirror = &mirroring{MirrorRole: r}
 	}
@@ -266,7 +275,11 @@ func (p *Partition) AdvanceMirrorStart(epoch model.LeaderEpoch, off model.Offset
 // serves anything in that epoch. end is the log end for which r was decided. The copy may take long.
 func (p *Partition) PrepareMirrorReset(epoch model.LeaderEpoch, end model.Offset, r mirror.Reset) error {
 	if !r.Restart && max(r.To, p.log.LogStart()) < end {
-		if err := p.save(r.To); err != nil && !r.Unsaved {
+		err := p.save(min(r.To, max(r.To-r.Unstable, p.log.LogStart())), r.To)
+		if err != nil && r.Unsaved && r.Unstable > 0 { // the discarded records alone may fit
+			err = p.save(r.To, r.To)
+		}
+		if err != nil && !r.Unsaved {
 			return err
 		}
 	}
@@ -279,15 +292,15 @@ func (p *Partition) PrepareMirrorReset(epoch model.LeaderEpoch, end model.Offset
 	return nil
 }
 
-func (p *Partition) save(off model.Offset) error {
+func (p *Partition) save(from, off model.Offset) error {
 	saver, ok := p.keeper.(Saver)
 	switch {
 	case !ok:
 		return mirror.ErrCannotSave
-	case p.log.HasRemoteRange() && off < p.log.Start():
-		return fmt.Errorf("%w: offsets %d to %d are only in tiered storage", mirror.ErrCannotSave, off, p.log.Start()-1)
+	case p.log.HasRemoteRange() && from < p.log.Start():
+		return fmt.Errorf("%w: offsets %d to %d are only in tiered storage", mirror.ErrCannotSave, from, p.log.Start()-1)
 	}
-	return saver.Save(p, off)
+	return saver.Save(p, from, off)
 }
 
 // BatchAt reads the first batch that ends at or after an offset. It returns nil if that is not on local disk.
@@ -347,4 +360,34 @@ func (p *Partition) EndTakeOver() {
 	if !p.copiesLocked() {
 		p.mu.mirror = nil
 	}
+}
+
+// cameFromSourceLocked reports whether an idempotent producer has written nothing here since the promotion. A gap in its sequence
+// numbers then means that the state is missing, which clients recover from, and not that this cluster has lost a batch.
+func (p *Partition) cameFromSourceLocked(b record.Batch) bool {
+	if p.mu.promotion == 0 || b.Transactional() {
+		return false
+	}
+	last, wrote := p.mu.producers.LastOffset(b.ProducerID())
+	if !wrote { // the takeover has reset it
+		return true
+	}
+	return last >= p.log.LogStart() && p.log.EpochAt(last) < p.mu.promotion
+}
+
+// forgetOwnEpochs prepares a follower for the source's leader epochs, which after a revert are below this cluster's own. The caller
+// holds appendMu.
+func (p *Partition) forgetOwnEpochs() error {
+	m, end := p.mu.mirror, p.log.End()
+	if m == nil || m.Revert.Own == 0 {
+		return nil
+	}
+	// The segment of an empty log can still hold deleted batches of those epochs. Recovery would truncate what follows them.
+	if p.log.LogStart() >= end && end > m.Revert.From {
+		return p.truncateFully(end, replica.ReasonMirrored)
+	}
+	if _, err := p.log.TruncateTo(end); err != nil { // forgets an epoch without records
+		return p.writeFailed(err)
+	}
+	return nil
 }

@@ -164,7 +164,8 @@ type Partition struct {
 
 	caughtUp atomic.Bool // the last fetch response brought the log to the leader's high watermark
 
-	suspended atomic.Bool // written under mu; see Suspend
+	suspended atomic.Bool  // written under mu; see Suspend
+	produced  atomic.Int64 // see LastProduced
 
 	stats  counts
 	adding atomic.Pointer[[]model.BrokerID] // replicas that a reassignment brings; nil if there are none
@@ -175,8 +176,10 @@ type Partition struct {
 	mu struct {
 		sync.Mutex
 		role       role
-		leo        model.Offset // published log end; invariant 2
-		mirror     *mirroring   // nil unless local writers are rejected; written with both locks held
+		leo        model.Offset      // published log end; invariant 2
+		mirror     *mirroring        // nil unless local writers are rejected; written with both locks held
+		fence      string            // see MirrorRole.Fence
+		promotion  model.LeaderEpoch // see MirrorRole.PromotionEpoch
 		producers  *producer.Table
 		charge     producerCharge
 		pending    pending

@@ -150,6 +150,9 @@ func (p *Partition) BecomeFollower(s State) (changed bool, err error) {
 	if !p.follow(s) {
 		return false, nil
 	}
+	if err := p.forgetOwnEpochs(); err != nil {
+		return true, err
+	}
 	_, hasEpochs := p.log.LatestEpoch()
 	if hw := p.HighWatermark(); replica.TruncatesToHighWatermark(s.Leader, hasEpochs, p.log.Start(), hw, p.log.End()) {
 		return true, p.truncate(hw, replica.ReasonNoEpochs)

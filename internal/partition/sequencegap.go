@@ -22,7 +22,7 @@ type transientError struct {
 // duplicates them. The caller holds appendMu.
 func (p *Partition) explainGap(err error, now time.Time) error {
 	switch {
-	case errors.Is(err, ErrNoSpace), errors.Is(err, ErrNotEnoughReplicas):
+	case errors.Is(err, ErrNoSpace), errors.Is(err, ErrNotEnoughReplicas), errors.Is(err, ErrFenced):
 		p.refused = &transientError{now, err}
 	case errors.Is(err, producer.ErrOutOfOrderSequence) && p.refused != nil && now.Sub(p.refused.at) < sequenceGapWindow:
 		return p.refused.why

@@ -23,6 +23,9 @@ func (p *Partition) TruncateFor(
 	if err == nil && cut.DeletesAll(leaderStart) && p.log.LogStart() < cut.To {
 		err = p.truncateFully(cut.To, replica.ReasonBelowLogStart)
 	}
+	if err == nil {
+		err = p.forgetOwnEpochs()
+	}
 	return cut, err
 }
 

@@ -80,3 +80,12 @@ func (t *Table) TakeOverMarkers(collides func(model.ProducerID) bool, now int64)
 	}
 	return markers
 }
+
+// LastOffset returns the offset of a producer's last record in its current epoch; false if there is none.
+func (t *Table) LastOffset(id model.ProducerID) (model.Offset, bool) {
+	e := t.entries[id]
+	if e == nil || e.n == 0 {
+		return 0, false
+	}
+	return e.batches[e.n-1].end, true
+}

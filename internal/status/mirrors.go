@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"tidemark/internal/acl"
 	"tidemark/internal/diagnosis/report"
@@ -43,7 +44,7 @@ func (c *Collector) OwnMirrors() report.Mirrors {
 }
 
 func (b *BrokerParts) mirrors() report.Mirrors {
-	out := report.Mirrors{Partitions: b.Broker.MirrorStatus()}
+	out := report.Mirrors{Partitions: b.Broker.MirrorStatus(), Fences: b.fences()}
 	if b.MirrorSync != nil {
 		out.Syncs = b.MirrorSync.Status()
 	}
@@ -68,6 +69,7 @@ func mirrorReport(all report.Mirrors) *report.Mirrors {
 	syncs := slices.Clone(all.Syncs)
 	for i := range syncs {
 		syncs[i].LatestShareStarts = nil
+		syncs[i].Upstream = nil // patterns require DESCRIBE_CONFIGS
 	}
 	return &report.Mirrors{Partitions: kept, Syncs: syncs}
 }
@@ -85,9 +87,18 @@ func (c *Collector) Mirrors(caller acl.Caller, name string) ([]report.Mirror, er
 	for _, m := range mirrors {
 		d := describeMirror(img, m, reports)
 		d.Topics = slices.DeleteFunc(d.Topics, func(t report.MirrorTopic) bool { return name == "" || hidden.Hides(acl.Topic, t.Topic) })
+		if d.Fence != nil {
+			d.Fence.Ends = slices.DeleteFunc(d.Fence.Ends, func(e report.FencedEnds) bool { return hidden.Hides(acl.Topic, e.Topic) })
+		}
+		if slices.ContainsFunc(d.Topics, func(t report.MirrorTopic) bool { return t.State == mirror.Promoted }) {
+			d.ACLBaseline = mirror.ACLBaseline(img, m.Name)
+		}
 		settings := d.Settings // its Topics and Groups are patterns, not names
 		if d = masked(hidden, d); hidden != nil && !caller.MayOnCluster(acl.DescribeConfigs) {
 			settings, d.SettingsHidden = mirror.Settings{Source: settings.Source}, true
+			if d.Sync != nil {
+				d.Sync.Upstream = nil
+			}
 		}
 		d.Settings = settings
 		out = append(out, d)
@@ -118,6 +129,7 @@ func (c *Collector) collectMirrors(img *metadata.Image) map[model.BrokerID]repor
 
 func describeMirror(img *metadata.Image, m mirror.Mirror, reports map[model.BrokerID]report.Mirrors) report.Mirror {
 	d := report.Mirror{Name: m.Name, Settings: m.Settings, SourceClusterID: m.SourceClusterID}
+	d.Switch, d.Fence = m.Switch, sumFences(img, m.Name, reports)
 	reported := map[model.TopicPartition]mirror.Status{}
 	for id, r := range reports {
 		for _, s := range r.Partitions {
@@ -143,6 +155,9 @@ func describeMirror(img *metadata.Image, m mirror.Mirror, reports map[model.Brok
 			state.State = mirror.Paused
 		}
 		t := report.MirrorTopic{Topic: name, TopicID: topic.ID, SourceTopicID: state.SourceTopicID, PromotionEpoch: state.PromotionEpoch}
+		if state.PromotedMs > 0 {
+			t.PromotedAgoMs = max(time.Now().UnixMilli()-state.PromotedMs, 0)
+		}
 		for i := range topic.Partitions {
 			tp := model.TopicPartition{Topic: name, Partition: int32(i)}
 			s, ok := reported[tp]

@@ -44,7 +44,8 @@ type Core struct {
 	// When each task is due; zero if it isn't scheduled.
 	timeoutCheck, expiryCheck, completeRetry time.Time
 
-	trustedNow func() time.Time // of ExpireBy, or nil
+	trustedNow func() time.Time              // of ExpireBy, or nil
+	abortIf    func() func(Description) bool // see AbortIf
 
 	skipped int
 }

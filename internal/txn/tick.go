@@ -36,6 +36,7 @@ func (c *Core) Tick(now time.Time) coreio.Effects {
 		c.recoverAll(now)
 	}
 	if takeDue(&c.timeoutCheck, now) {
+		c.abortSelected(now)
 		for _, e := range selectEntries(c.open, func(e *entry) bool { return e.timedOut(now) && !c.held(e) }) {
 			if c.fence(e) == nil { // otherwise the next check tries again
 				c.out.Outgoing = append(c.out.Outgoing, TimedOut{e.describe()})

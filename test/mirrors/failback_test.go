@@ -157,7 +157,7 @@ func (s *site) latest(topic string) map[string]string {
 	return out
 }
 
-// Two clusters follow docs/operations/mirror-failover.md under transactional load, with an ordinary, a compacted and a
+// Two clusters fail over, fail back and promote under transactional load, with an ordinary, a compacted and a
 // tiered topic. Each step is interrupted by kill -9.
 func TestFailOverAndBack(t *testing.T) {
 	level.Long(t)

@@ -326,7 +326,7 @@ func TestRoundTrip(t *testing.T) {
 	east.mirrors(append(failback, "--yes")...)
 	east.awaitOffset("billing", "orders", 2)
 	east.awaitCopy(west, "orders")
-	if kept := east.lostFound("orders", 0); len(kept) != 2 {
+	if kept := east.lostFound("orders", 0); len(kept) != 3 { // with the transaction that was open at the fork
 		t.Errorf("lost-found has %v", kept)
 	}
 	west.await("dr", "the end of the late writes", func(m *report.Mirror) bool { return m.Sync.LateRecords == 0 })

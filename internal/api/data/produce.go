@@ -348,6 +348,8 @@ func refusedByLog(code int16) bool { // flat switch
 	case kerr.UnknownServerError.Code, kerr.NotEnoughReplicas.Code, kerr.OutOfOrderSequenceNumber.Code,
 		kerr.InvalidProducerEpoch.Code, kerr.InvalidTxnState.Code:
 		return true
+	case kerr.UnknownProducerID.Code: // without the log start, the Java producer resends the same batch forever
+		return true
 	}
 	return false
 }

@@ -3,11 +3,12 @@ package groups
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
 	"tidemark/internal/group"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"tidemark/internal/mirror"
 )
 
 // consumerHeartbeatAPI serves ConsumerGroupHeartbeat (key 68, KIP-848).
@@ -18,11 +19,18 @@ type consumerHeartbeatAPI struct {
 		ConsumerProtocol() group.Outcome
 		ConsumerHeartbeat(r group.ConsumerHeartbeat, hidden func(topic string) bool, reply func(group.ConsumerHeartbeatResult))
 	}
+	view api.ClusterView
 }
 
 func (a *consumerHeartbeatAPI) handle(c *api.Call) {
 	req := c.Msg.(*kmsg.ConsumerGroupHeartbeatRequest)
-	reply := func(result group.ConsumerHeartbeatResult) { c.Reply(consumerHeartbeatResponse(result)) }
+	reply := func(result group.ConsumerHeartbeatResult) {
+		// The member may come from a mirror's source. GROUP_ID_NOT_FOUND would be fatal, whereas this error makes it join again.
+		if result.Code == group.GroupIDNotFound && req.MemberEpoch > 0 && len(mirror.All(a.view.Image())) > 0 {
+			result.Code = group.UnknownMemberID
+		}
+		c.Reply(consumerHeartbeatResponse(result))
+	}
 	if disabled := a.groups.ConsumerProtocol(); disabled.Code != group.OK {
 		reply(group.ConsumerHeartbeatResult{Outcome: disabled})
 		return

@@ -27,7 +27,7 @@ func Register(h *api.Handlers, c *coordinator.Coordinator, view api.ClusterView,
 	h.Register(wire.KeyOffsetDelete, limited((&offsetDeleteAPI{c, view}).handle))
 	h.Register(wire.KeyDescribeGroups, limited((&describeGroupsAPI{c}).handle))
 	h.Register(wire.KeyListGroups, limited((&listGroupsAPI{c}).handle))
-	h.Register(wire.KeyConsumerGroupHeartbeat, limited((&consumerHeartbeatAPI{c}).handle))
+	h.Register(wire.KeyConsumerGroupHeartbeat, limited((&consumerHeartbeatAPI{c, view}).handle))
 	h.Register(wire.KeyConsumerGroupDescribe, limited((&consumerDescribeAPI{c}).handle))
 	h.Register(wire.KeyDeleteGroups, limited((&deleteGroupsAPI{c}).handle))
 }

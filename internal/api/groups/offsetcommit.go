@@ -73,7 +73,7 @@ func (a *offsetCommitAPI) handle(c *api.Call) {
 		c.Reply(resp)
 		return
 	}
-	a.groups.Commit(r, func(res group.Committed) {
+	commitUnlessFenced(a.view, a.groups.Commit, r, func(res group.Committed) {
 		for i, code := range asked {
 			*code = commitCode(res, i)
 		}

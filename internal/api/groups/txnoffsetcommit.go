@@ -62,7 +62,7 @@ func (a *txnOffsetCommitAPI) handle(c *api.Call) {
 			reply(func(int) int16 { return api.ErrorCode(err) })
 			return
 		}
-		a.groups.Commit(group.Commit{
+		commitUnlessFenced(a.view, a.groups.Commit, group.Commit{
 			Group: req.Group, Member: req.MemberID, Instance: req.InstanceID, Generation: req.Generation, Retention: -1,
 			MemberEpochs: req.Version >= 6, Txn: &coreio.Txn{ProducerID: id, Epoch: epoch, Guard: guard}, Offsets: offsets,
 			Owner: ownerOf(c),

@@ -28,7 +28,7 @@ func serveMirror(ctx context.Context, s api.Submitter, c *api.Call, field []byte
 		switch req.Action {
 		case mirror.AddTopics:
 			err = c.AuthorizeOperation(acl.Create, acl.Topic, topic.Name)
-		case mirror.Failback, mirror.Truncate, mirror.Rebuild:
+		case mirror.Failback, mirror.Revert, mirror.SetFence, mirror.Truncate, mirror.Rebuild:
 			err = c.AuthorizeOperation(acl.Delete, acl.Topic, topic.Name)
 		}
 		if err != nil {

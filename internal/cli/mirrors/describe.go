@@ -123,7 +123,7 @@ func printMirror(w io.Writer, m *report.Mirror, partitions bool) error {
 	if err := output.Table(w, header, rows); err != nil {
 		return err
 	}
-	return printLines(w, slices.Concat(causes(m), risksOf(m).lines(), outcomeOf(m).lines(), syncNotes(m.Sync)))
+	return printLines(w, slices.Concat(switchNotes(m), causes(m), risksOf(m).lines(), outcomeOf(m).lines(), syncNotes(m.Sync)))
 }
 
 // printLines prints a paragraph after an empty line, if there is one.

@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -13,6 +14,7 @@ import (
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 	"tidemark/internal/mirror"
+	"tidemark/internal/mirror/switchover"
 	"tidemark/internal/ops"
 )
 
@@ -21,8 +23,9 @@ against the former source, with the promoted cluster as --source. Both must run
 Tidemark, and the promoted cluster must still have its mirror.
 
 The topics become read-only here. Records that were never copied are listed
-first, and then moved to lost-found. To move the clients back afterwards, run
-tidemark mirrors promote here. If the command is interrupted, run it again.`
+first, and then moved to lost-found. If producers have written here since the
+failover, the command waits until they have stopped for a minute. To end a drill,
+use tidemark mirrors revert instead. If the command is interrupted, run it again.`
 
 func newFailback(env command.Env) *cobra.Command {
 	t, f := &target{env: env}, &settingFlags{}
@@ -34,25 +37,39 @@ func newFailback(env command.Env) *cobra.Command {
 			return err
 		}
 		s.Topics = nil
-		p, err := t.admin.PlanFailback(ctx, ops.Failback{Mirror: t.name, Settings: s, Topics: t.topics, Unsaved: unsaved,
-			FollowRetention: followRetention})
+		request := ops.Failback{Mirror: t.name, Settings: s, Topics: t.topics, Unsaved: unsaved, FollowRetention: followRetention}
+		p, err := t.planQuietFailback(ctx, request)
 		if err != nil {
 			return err
 		}
 		env.Warn(p.Warnings...)
+		if err := switchover.CountLosses(ctx, t.admin, p); err != nil {
+			env.Warn("cannot count the committed records that are lost: " + err.Error())
+		}
+		if err := switchover.CheckWritable(ctx, t.admin, p.Topics); err != nil {
+			env.Warn(err.Error() + " after the failback, or the next failover to this cluster will not be writable")
+		}
 		question := "Make these topics read-only, and follow the source?"
 		if unsaved {
 			question = "Follow the source, and discard even the records that lost-found cannot keep?"
 		}
 		return t.change.Run(ctx, env, t.conn.Output, change.Plan{JSON: p, Question: question,
 			Print: func(w io.Writer) error { return printFailback(w, p) },
-			Done:  fmt.Sprintf("The topics follow the source. To move the clients back, run tidemark mirrors promote %s.", t.name),
+			Done:  fmt.Sprintf("The topics follow the source. To move the clients back, run tidemark mirrors switch %s.", t.name),
 			Apply: func() error {
+				// Producers may have returned while the records were counted, or while the question was open.
+				again, err := t.admin.PlanFailback(ctx, request)
+				if err != nil {
+					return err
+				}
+				if len(again.Produced) > 0 {
+					return errors.New("nothing was changed, because producers write to this cluster again")
+				}
 				if err := t.admin.Failback(ctx, p); err != nil {
 					return err
 				}
 				t.awaitBrokers(ctx, func(m *report.Mirror) bool {
-					return m != nil && len(m.Topics) >= len(p.Topics)+len(p.Following) && stoppedError(m) == nil
+					return m != nil && len(m.Topics) >= len(p.Topics)+len(p.Following) && follows(m.State) && stoppedError(m) == nil
 				})
 				return t.until(ctx, catchUp())
 			}})
@@ -79,5 +96,27 @@ func printFailback(w io.Writer, p *ops.FailbackPlan) error {
 	if len(p.Discard) == 0 && len(p.Topics) > 0 {
 		fmt.Fprintln(w, "No committed record has to be discarded.")
 	}
-	return printDiscard(w, p.Discard, p.CappedGroups)
+	var notes []string
+	if p.Lost != nil {
+		notes = append(notes, fmt.Sprintf("Committed records that are lost: %d.", p.Lost.Records))
+	}
+	if p.Lost != nil && p.Lost.BelowFork > 0 {
+		notes[0] += fmt.Sprintf(" That includes %d at earlier offsets, whose commit marker was not copied. They are saved too.",
+			p.Lost.BelowFork)
+	}
+	return printDiscard(w, p.Discard, p.CappedGroups, append(notes, rebuildNote)...)
+}
+
+// planQuietFailback returns a plan once no producer has written for report.QuietPeriod.
+func (t *target) planQuietFailback(ctx context.Context, f ops.Failback) (p *ops.FailbackPlan, err error) {
+	const advice = "if the failover was a drill or a mistake, stop this command and run tidemark mirrors revert on the promoted cluster"
+	err = t.awaitQuiet(ctx, report.QuietPeriod, advice,
+		func(ctx context.Context) (produced map[string]int64, _ []report.MirrorRange, err error) {
+			p, err = t.admin.PlanFailback(ctx, f)
+			if err != nil {
+				return nil, nil, err
+			}
+			return p.Produced, p.Discard, nil
+		})
+	return p, err
 }

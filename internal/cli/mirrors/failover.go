@@ -294,7 +294,10 @@ func (t *target) failover(ctx context.Context, latest []string) error {
 		c.Question = "Fail over, and give up the records that are not copied?"
 	}
 	if p.reachable {
-		t.env.Warn("the source still responds; tidemark mirrors promote would lose nothing")
+		t.env.Warn("the source still responds; tidemark mirrors switch or promote would lose nothing; end a drill with " +
+			"tidemark mirrors revert")
 	}
+	t.warnIfReverting(&m)
+	t.warnIfDenied(ctx, &m, &c)
 	return t.change.Run(ctx, t.env, t.conn.Output, c)
 }

@@ -36,7 +36,8 @@ func (p topicsPlan) printer(verb string) func(io.Writer) error {
 func (t *target) following(ctx context.Context, action mirror.Action) (report.Mirror, error) {
 	m, err := t.describe(ctx)
 	if err == nil && !follows(m.State) {
-		err = fmt.Errorf("mirror %s is %s, and no longer follows its source", t.name, m.State)
+		err = fmt.Errorf("mirror %s is %s, and no longer follows its source; to end a drill or undo a failover, run "+
+			"tidemark mirrors revert", t.name, m.State)
 	}
 	if err == nil {
 		err = t.validate(ctx, t.request(action))
@@ -179,10 +180,12 @@ func (p *resumePlan) print(w io.Writer) error {
 	if len(p.Rebuild) > 0 {
 		fmt.Fprintln(w, "Delete and copy again:", legible.Line(someOf(p.Rebuild)))
 	}
-	return printDiscard(w, p.Discard, p.CappedGroups)
+	return printDiscard(w, p.Discard, p.CappedGroups, rebuildNote)
 }
 
-func printDiscard(w io.Writer, ranges []report.MirrorRange, groups []string) error {
+const rebuildNote = "If one of these topics is compacted, copy it again afterwards with tidemark mirrors resume --rebuild."
+
+func printDiscard(w io.Writer, ranges []report.MirrorRange, groups []string, lines ...string) error {
 	if len(ranges) == 0 {
 		return nil
 	}
@@ -194,7 +197,6 @@ func printDiscard(w io.Writer, ranges []report.MirrorRange, groups []string) err
 	if err := output.Table(w, []string{"PARTITION", "FIRST", "LAST", "OFFSETS"}, rows); err != nil {
 		return err
 	}
-	lines := []string{"If one of these topics is compacted, copy it again afterwards with tidemark mirrors resume --rebuild."}
 	if len(groups) > 0 {
 		lines = append(lines, "These groups have consumed some of the records, and are rewound to the first: "+someOf(groups))
 	}
@@ -217,7 +219,7 @@ run failover first.`,
 		}
 		plan := topicsPlan{t.name, topicNames(&m, func(mirror.State) bool { return true })}
 		return t.change.Run(ctx, env, t.conn.Output, change.Plan{JSON: plan, Print: plan.printer("Keep"),
-			Question: "Delete mirror " + t.name + "? Its source can then no longer fail back.", Done: "Deleted mirror " + t.name + ".",
+			Question: "Delete mirror " + t.name + "? A revert or a failback is then impossible.", Done: "Deleted mirror " + t.name + ".",
 			Apply: func() error {
 				return t.send(ctx, t.request(mirror.Delete), func(m *report.Mirror) bool { return m == nil })
 			}})

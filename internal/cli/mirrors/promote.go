@@ -18,8 +18,9 @@ import (
 	"tidemark/internal/mirror"
 )
 
-const promoteHelp = `Switch topics to this cluster without losing a record. Stop their producers and
-consumers in the source first.
+const promoteHelp = `Make topics writable here once the source is idle. Stop their producers and
+consumers first: a promotion does not fence the source, so later writes stay
+there. If both clusters run Tidemark, use tidemark mirrors switch instead.
 
 The brokers wait until the source is idle, no transaction is open and every
 record is copied. They then copy the group offsets once more and make the topics
@@ -67,6 +68,8 @@ func (t *target) promote(ctx context.Context) error {
 		}}
 	if len(plan.Topics) > 0 {
 		c.Question = "Make these topics writable here as soon as the source is idle?"
+		t.env.Warn("a promotion does not fence the source, so records that are produced there later are not copied; between Tidemark " +
+			"clusters, use tidemark mirrors switch")
 		if groups := groupsWith(m.Sync, report.GroupActiveAtSource); len(groups) > 0 {
 			t.env.Warn("these groups had members in the source at the last sync, and their commits after the promotion are not " +
 				"copied: " + someOf(groups))
@@ -78,6 +81,7 @@ func (t *target) promote(ctx context.Context) error {
 	if !t.wait.Wait && len(plan.Topics) > 0 {
 		c.Done = fmt.Sprintf("The promotion has started. Follow it with tidemark mirrors describe %s.", t.name)
 	}
+	t.warnIfDenied(ctx, &m, &c)
 	return t.change.Run(ctx, t.env, t.conn.Output, c)
 }
 

@@ -18,7 +18,9 @@ import (
 	"tidemark/internal/cli/jsonrecord"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/lostfound"
+	"tidemark/internal/mirror"
 	"tidemark/internal/record"
+	"tidemark/internal/replica"
 	"tidemark/internal/vfs"
 )
 
@@ -135,8 +137,11 @@ func newLostFoundShow(env command.Env) *cobra.Command {
 
 func newLostFoundExport(env command.Env) *cobra.Command {
 	var f lostFoundFlags
+	var all bool
 	c := &cobra.Command{
-		Use:     "export ID",
+		Use: "export ID",
+		Long: `Write one item to standard output, as raw batches or as JSON records. If a mirror
+discarded the item, the JSON has exactly the committed records that were lost.`,
 		Short:   "Write one item to standard output, as batches or JSON",
 		Example: `  tidemark lost-found export "$ID" --config server.properties -o json`,
 		Args:    flags.ExactArgs(1, "one id"),
@@ -161,6 +166,13 @@ func newLostFoundExport(env command.Env) *cobra.Command {
 				return err
 			}
 			out := bufio.NewWriter(env.Out)
+			if i.Reason == string(replica.ReasonMirrored) && !all {
+				var omitted int
+				p, omitted = lostBatches(i, p)
+				if omitted > 0 {
+					env.Warnf("left out %s of aborted or open transactions; --all includes them", output.Count(omitted, "record"))
+				}
+			}
 			damaged, err := exportRecords(out, i, p)
 			if err := errors.Join(err, out.Flush()); err != nil {
 				return err
@@ -173,7 +185,28 @@ func newLostFoundExport(env command.Env) *cobra.Command {
 	}
 	f.add(c)
 	c.Flags().StringVarP(&f.output, "output", "o", "raw", "output format: raw or json")
+	c.Flags().BoolVar(&all, "all", false, "with -o json: include the records that were not committed, or are still in the topic")
 	return c
+}
+
+// lostBatches removes the intact data batches that mirror.Losses does not include, and counts their discarded records.
+func lostBatches(i lostfound.Item, p []byte) (lost []byte, omitted int) {
+	losses := mirror.Losses{Cut: i.Cut}
+	for b, rest, err := record.Next(p); err == nil; b, rest, err = record.Next(rest) {
+		if b.CheckCRC() == nil {
+			losses.Add(b)
+		}
+	}
+	for b, rest, err := record.Next(p); err == nil; b, rest, err = record.Next(rest) {
+		switch {
+		case b.CheckCRC() != nil || losses.Includes(b):
+			lost = append(lost, b...)
+		case !b.Control() && b.LastOffset() >= i.Cut:
+			omitted += int(b.Count())
+		}
+		p = rest
+	}
+	return append(lost, p...), omitted
 }
 
 // exportRecords writes the records of intact data batches, one a line, and

@@ -15,6 +15,7 @@ type Mirrors struct {
 	// Partitions are those that the broker leads. A Node has only the ones that need attention, the worst first.
 	Partitions []mirror.Status `json:"partitions,omitempty"`
 	Syncs      []MirrorSync    `json:"syncs,omitempty"` // only from the broker that runs the metadata sync
+	Fences     []MirrorFence   `json:"fences,omitempty"`
 }
 
 // MirrorSync is the state of a mirror's metadata sync.
@@ -55,6 +56,8 @@ type MirrorSync struct {
 	LateRecords int64         `json:"lateRecords,omitempty"`
 	// LateCheckedAt is when the source last reported the ends of all promoted partitions.
 	LateCheckedAt time.Time `json:"lateCheckedAt,omitzero"`
+	// Upstream has the routes by which other clusters' topics reach the source.
+	Upstream []MirrorRoute `json:"upstream,omitempty"`
 }
 
 // MirrorHold is a partition whose last stable offset has not reached a cut. An unknown offset is -1.
@@ -162,6 +165,12 @@ type Mirror struct {
 	TopicCount int           `json:"topicCount"`
 	Sync       *MirrorSync   `json:"sync"`             // nil if its broker did not report
 	Topics     []MirrorTopic `json:"topics,omitempty"` // only if one mirror was requested
+
+	// Switch is the ID of an unfinished switch to this cluster, and Fence describes one away from it.
+	Switch string       `json:"switch,omitempty"`
+	Fence  *MirrorFence `json:"fence,omitempty"`
+	// ACLBaseline is mirror.ACLBaseline, if one mirror was requested and it has promoted topics.
+	ACLBaseline []string `json:"aclBaseline,omitempty"`
 }
 
 // MirrorLag sums up partitions.
@@ -185,6 +194,8 @@ type MirrorTopic struct {
 	TopicID        model.TopicID     `json:"topicId"`
 	SourceTopicID  model.TopicID     `json:"sourceTopicId,omitzero"`
 	PromotionEpoch model.LeaderEpoch `json:"promotionEpoch,omitempty"`
+	// PromotedAgoMs is the time since the promotion or failover began; 0 if unknown.
+	PromotedAgoMs int64 `json:"promotedAgoMs,omitempty"`
 	MirrorLag
 	Statuses []mirror.Status `json:"partitions"`
 }
@@ -224,6 +235,9 @@ type MirrorCheck struct {
 	Failback *Mirror `json:"failback,omitempty"`
 	// Shorter has the topics of a failback of which the source keeps less than this cluster.
 	Shorter []MirrorProblem `json:"shorterRetention,omitempty"`
+	// Produced has the time since producers last wrote to this cluster's topics in milliseconds, if that is within QuietPeriod.
+	// It is set for a failback and a revert.
+	Produced map[string]int64 `json:"produced,omitempty"`
 }
 
 // CheckedTopic is a topic of the source that a mirror selects.

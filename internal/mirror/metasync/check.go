@@ -56,6 +56,9 @@ func (s *Service) Check(ctx context.Context, c ops.SourceCheck) (out report.Mirr
 		return out, explainConnection(c.Settings, err)
 	}
 	out.SourceClusterID, out.Brokers = catalog.ClusterID, len(s.cfg.Image().Brokers)
+	if c.Failback || c.Revert {
+		out.Produced = s.recentlyProduced()
+	}
 	switch version, err := source.MaxVersion(ctx, wire.KeyFetch); {
 	case err != nil:
 		return out, explainConnection(c.Settings, err)
@@ -66,6 +69,8 @@ func (s *Service) Check(ctx context.Context, c ops.SourceCheck) (out report.Mirr
 			"that gets the copy", catalog.ClusterID)
 	case c.Quick:
 		return out, nil
+	case c.Revert:
+		return out, s.checkRevert(ctx, source, c.Mirror, catalog, &out)
 	}
 	topics := selection.topicsOf(catalog)
 	if c.Failback {
@@ -79,8 +84,13 @@ func (s *Service) Check(ctx context.Context, c ops.SourceCheck) (out report.Mirr
 			}
 		}
 	}
+	if !c.Failback && !c.Reverse {
+		if err := s.checkCycle(ctx, source, c, topics); err != nil {
+			return out, err
+		}
+	}
 	err = s.checkTopics(ctx, source, c, topics, &out)
-	if err == nil && c.Failback {
+	if err == nil && (c.Failback || c.Reverse) {
 		out.Shorter, err = s.shorterRetention(ctx, source, c.Settings, topics)
 	}
 	s.checkGroupsAndACLs(ctx, source, c.Settings, selection, &out)
@@ -109,11 +119,13 @@ func (s *Service) findPromoted(ctx context.Context, source *ops.Admin) (found *r
 		default: // a topic belongs to one mirror, so they are disjoint
 			found.Topics = append(found.Topics, m.Topics...)
 			found.Settings.Topics = append(found.Settings.Topics, m.Settings.Topics...)
+			found.ACLBaseline = append(found.ACLBaseline, m.ACLBaseline...)
 		}
 	}
 	if found == nil {
-		return nil, fmt.Errorf("the source has no promoted topic that was a mirror of this cluster (%s); run failback on the former "+
-			"source, after a failover or promotion has finished and before its mirror is deleted", s.cfg.ClusterID)
+		return nil, fmt.Errorf("the source has no promoted topic that was a mirror of this cluster (%s); a failback follows a "+
+			"promoted cluster that still has its mirror; to end a drill or undo a failover of this cluster, run tidemark mirrors revert",
+			s.cfg.ClusterID)
 	}
 	return found, nil
 }
@@ -140,7 +152,7 @@ func (s *Service) checkTopics(ctx context.Context, source *ops.Admin, c ops.Sour
 				out.Problems = append(out.Problems, problem("topics", t.Name, "", atSource(err)))
 			}
 		}
-		if err := conflict(img, c.Mirror, t.Name); err != nil && !c.Failback {
+		if err := conflict(img, c.Mirror, t.Name); err != nil && !c.Failback && !c.Reverse {
 			out.Problems = append(out.Problems, problem("topics", t.Name, "", err))
 		}
 		_, left := wantedConfigs(c.Settings, t.Name, configs[t.Name])

@@ -118,6 +118,10 @@ func (r *round) hasReached(tp partition, end int64, have map[partition]ops.LogEn
 		return true
 	case end == unknownEnd || !read:
 		return false
+	case state.Permit != nil && state.Permit.Own > 0 && !state.Rebuild: // this permit stays until all replicas are back
+		if !(mirror.Topic{State: s.State}).Follows() || !s.Reason.Fetches() {
+			return false
+		}
 	case state.Permit != nil || state.Rebuild: // the log still has records that it is about to discard
 		return false
 	}

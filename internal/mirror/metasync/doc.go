@@ -13,7 +13,7 @@
 //  3. A copied offset never exceeds the high watermark that the leader reported while it still followed the source. If
 //     the log has become shorter since, the coordinators limit it to the fork (mirror.Stage).
 //  4. A group with members in this cluster is never changed, and progress that it made here is not undone.
-//  5. No topic or group is ever deleted, and an ACL only if the mirror created it.
+//  5. No topic or group is ever deleted, and an ACL only if the mirror owns it (aclhistory.go).
 //  6. A promotion is sent only after a round that began when all its partitions were drained, and that had no error
 //     in its topics and their groups.
 //  7. Otherwise, an offset advances only to a cut that every copying partition has reached (cut.go), or to the log start.

@@ -155,6 +155,7 @@ func (r *round) run(ctx context.Context) {
 		before := len(r.status.Problems)
 		r.syncConfigs(ctx)
 		r.syncSecurity(ctx, groups)
+		r.readUpstream(ctx)
 		r.slow.problems, r.status.Problems = slices.Clone(r.status.Problems[before:]), r.status.Problems[:before]
 	}
 	r.maybePromote(ctx)
@@ -243,7 +244,7 @@ func (r *round) maybePromote(ctx context.Context) {
 			return
 		}
 	}
-	request := mirror.Request{Action: mirror.Promote, Mirror: r.name}
+	request := mirror.Request{Action: mirror.Promote, Mirror: r.name, Switch: r.mirror.Switch}
 	for _, name := range r.drained {
 		if !r.followed[name] || len(r.catalog.Topics[name].Partitions) > len(r.partitions(name)) {
 			return
@@ -264,9 +265,11 @@ func (r *round) maybePromote(ctx context.Context) {
 func (r *round) drainNewTopics(ctx context.Context) bool {
 	request := mirror.Request{Action: mirror.Drain, Mirror: r.name}
 	img := r.cfg.Image() // the promotion may have been cancelled during this round
-	if m, _ := mirror.Lookup(img, r.name); !m.Draining {
+	m, _ := mirror.Lookup(img, r.name)
+	if !m.Draining {
 		return false
 	}
+	request.Switch = m.Switch
 	for _, name := range mirror.Topics(img, r.name) {
 		if t, _ := mirror.TopicOf(img, name); t.State == mirror.Mirroring {
 			request.Topics = append(request.Topics, mirror.TopicRequest{Name: name})

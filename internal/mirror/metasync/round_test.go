@@ -41,7 +41,7 @@ func TestACLsStayAfterAPromotion(t *testing.T) {
 	s := newStory(t)
 	copied := entry(acl.Allow, "app", acl.Topic, "orders")
 	s.mirror.ACLs, s.img.ACLs[model.UUID{1}] = true, copied.Record(model.UUID{1})
-	s.img.Configs[mirror.Resource()][aclConfigPrefix("dr")+"0"] = fingerprint("source", copied)
+	s.img.Configs[mirror.Resource()]["tidemark.mirrors.dr.acls.0"] = mirror.Fingerprint("source", copied)
 	s.topic("payments", mirror.Mirroring, 1)
 	s.round("remove User:app")
 	s.topic("orders", mirror.Promoted, 1)

@@ -68,7 +68,7 @@ func TestACLPlan(t *testing.T) {
 	owned := func(all ...acl.ACL) map[string]bool {
 		ids := map[string]bool{}
 		for _, a := range all {
-			ids[fingerprint("source", a)] = true
+			ids[mirror.Fingerprint("source", a)] = true
 		}
 		return ids
 	}

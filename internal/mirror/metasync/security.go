@@ -2,32 +2,15 @@ package metasync
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"tidemark/internal/acl"
 	"tidemark/internal/mirror"
 	"tidemark/internal/ops"
 )
 
-// aclConfigPrefix returns the prefix of the cluster-wide configs that list the fingerprints of the ACLs that a mirror has
-// created. A number follows it.
-func aclConfigPrefix(name string) string { return mirror.ConfigPrefix + name + ".acls." }
-
-const (
-	fingerprintsPerConfig = 1500 // of 17 bytes each, within the limit of a config value
-	aclsPerRequest        = 1000
-)
-
-func fingerprint(sourceID string, a acl.ACL) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q %d %q %q %d %d", sourceID, a.Type, a.Name, a.Pattern, a.Principal, a.Host,
-		a.Operation, a.Does))
-	return base64.RawURLEncoding.EncodeToString(sum[:12])
-}
+const aclsPerRequest = 1000
 
 // aclPlan is what to change in this cluster.
 type aclPlan struct {
@@ -43,7 +26,7 @@ func planACLs(sourceID string, source, local []acl.ACL, owned map[string]bool, w
 	}
 	for _, a := range local {
 		here[a] = true
-		if id := fingerprint(sourceID, a); owned[id] && inSource[a] {
+		if id := mirror.Fingerprint(sourceID, a); owned[id] && inSource[a] {
 			p.owned[id] = true
 		} else if owned[id] { // invariant 5
 			p.remove = append(p.remove, a)
@@ -51,7 +34,7 @@ func planACLs(sourceID string, source, local []acl.ACL, owned map[string]bool, w
 	}
 	for _, a := range source {
 		if !here[a] && wanted(a) {
-			p.create, p.owned[fingerprint(sourceID, a)] = append(p.create, a), true
+			p.create, p.owned[mirror.Fingerprint(sourceID, a)] = append(p.create, a), true
 		}
 	}
 	last := func(does acl.Permission) func(a, b acl.ACL) int {
@@ -68,8 +51,7 @@ func planACLs(sourceID string, source, local []acl.ACL, owned map[string]bool, w
 func wantsACL(a acl.ACL, topics, groups []string, selectsGroup func(string) bool) bool {
 	switch a.Type {
 	case acl.Topic:
-		fence := a.Does == acl.Deny && a.Operation == acl.Write && a.Principal == acl.WildcardPrincipal
-		return !fence && appliesToAny(a, topics)
+		return !mirror.DeniesAllWrites(a) && appliesToAny(a, topics)
 	case acl.Group:
 		return selectsGroup(a.Name) || appliesToAny(a, groups)
 	}
@@ -95,7 +77,9 @@ func affectsPromoted(a acl.ACL, promoted []string) bool {
 
 func (r *round) syncSecurity(ctx context.Context, groups []string) {
 	r.slow.missingUsers = missingUsers(ctx, r.source, r.local)
-	if r.mirror.ACLs && !r.mirror.Ended {
+	// Until its failback is complete, a new reverse mirror does not know which ACLs belong to the source alone.
+	awaitsFailback := r.mirror.Reversed && len(r.topics) == 0
+	if r.mirror.ACLs && !r.mirror.Ended && !awaitsFailback {
 		if err := r.syncACLs(ctx, groups); err != nil {
 			r.fail("acls", "", "", err)
 		}
@@ -127,16 +111,9 @@ func (r *round) syncACLs(ctx context.Context, groups []string) error {
 	if err != nil {
 		return atSource(err)
 	}
-	stored, owned := map[string]string{}, map[string]bool{}
-	img := r.cfg.Image()
-	for key, value := range img.Configs[mirror.Resource()] {
-		if strings.HasPrefix(key, aclConfigPrefix(r.name)) {
-			stored[key] = value
-			for id := range strings.FieldsSeq(value) {
-				owned[id] = true
-			}
-		}
-	}
+	img, stored := r.cfg.Image(), map[string]string{}
+	maps.Copy(stored, img.Configs[mirror.Resource()])
+	owned := mirror.OwnedACLs(r.name).Read(stored)
 	var local []acl.ACL // from the same image as the fingerprints
 	for _, record := range img.ACLs {
 		local = append(local, acl.Stored(record))
@@ -155,8 +132,12 @@ func (r *round) syncACLs(ctx context.Context, groups []string) error {
 		}
 	}
 	r.slow.withheldACLs = 0
+	selects := func(a acl.ACL) bool { return wantsACL(a, topics, groups, r.selection.groups.selects) }
+	history := readACLHistory(img, r.cfg.ClusterID, r.mirror)
+	history.promoted, history.groupsUnlisted = promoted, groups == nil
+	history.claim(owned, source, local, selects)
 	p := planACLs(r.sourceID, source, local, owned, func(a acl.ACL) bool {
-		wanted, withheld := wantsACL(a, topics, groups, r.selection.groups.selects), affectsPromoted(a, promoted)
+		wanted, withheld := selects(a) && !history.staysInSource(a), affectsPromoted(a, promoted)
 		if wanted && withheld {
 			r.slow.withheldACLs++
 		}
@@ -168,7 +149,9 @@ func (r *round) syncACLs(ctx context.Context, groups []string) error {
 	}
 	// An ACL is recorded before it is created and until it is removed, so a crash never leaves one that the mirror disowns.
 	maps.Copy(owned, p.owned)
-	if err := r.storeOwned(ctx, stored, owned); err != nil {
+	records := aclRecords{mirror.OwnedACLs(r.name): owned, mirror.InheritedACLs(r.name): history.inherited,
+		mirror.RetiredACLs: history.retired}
+	if err := r.storeACLRecords(ctx, stored, records); err != nil {
 		return err
 	}
 	for some := range slices.Chunk(p.create, aclsPerRequest) {
@@ -186,25 +169,26 @@ func (r *round) syncACLs(ctx context.Context, groups []string) error {
 			return err
 		}
 	}
-	return r.storeOwned(ctx, stored, p.owned)
+	return r.storeACLRecords(ctx, stored, aclRecords{mirror.OwnedACLs(r.name): p.owned})
 }
 
-// storeOwned replaces the fingerprints in one request, and updates stored.
-func (r *round) storeOwned(ctx context.Context, stored map[string]string, owned map[string]bool) error {
-	next, changes := map[string]string{}, map[string]*string{}
-	for some := range slices.Chunk(slices.Sorted(maps.Keys(owned)), fingerprintsPerConfig) {
-		next[fmt.Sprint(aclConfigPrefix(r.name), len(next))] = strings.Join(some, " ")
+type aclRecords map[mirror.ACLRecord]map[string]bool
+
+// storeACLRecords replaces the records in one request, and updates stored.
+func (r *round) storeACLRecords(ctx context.Context, stored map[string]string, records aclRecords) error {
+	changes := map[string]*string{}
+	for name, set := range records {
+		maps.Copy(changes, name.Replace(stored, set))
 	}
-	if maps.Equal(next, stored) {
+	if len(changes) == 0 {
 		return nil
 	}
-	for key := range stored {
-		changes[key] = nil
+	for key, value := range changes {
+		if value == nil {
+			delete(stored, key)
+		} else {
+			stored[key] = *value
+		}
 	}
-	for key, value := range next {
-		changes[key] = &value
-	}
-	clear(stored)
-	maps.Copy(stored, next)
 	return r.local.SetConfigs(ctx, ops.ClusterConfigs(), changes)
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
@@ -23,6 +24,8 @@ type Config struct {
 	Local  func() (*ops.Admin, error)
 	Source func(name string, s mirror.Settings) (*ops.Admin, error)
 	Log    *slog.Logger
+	// LastProduced returns, by topic, when this broker last appended a producer's records.
+	LastProduced func() map[string]time.Time
 }
 
 // Service is a broker's part of the metadata sync. Without mirrors it has no goroutine. It is safe for concurrent use.

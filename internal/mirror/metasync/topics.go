@@ -169,12 +169,30 @@ func deletesMore(name string, before *string, after string) bool {
 	return adds("compact") || adds("delete")
 }
 
+// keepLocalConfigs removes from wanted what would leave a former writer's topic with overrides that it did not have.
+// It returns the configs that then differ from the source's.
+func keepLocalConfigs(s mirror.Settings, wanted map[string]string, effective []ops.ConfigEntry) (differ []string) {
+	for _, c := range effective {
+		_, chosen := s.Configs[c.Name]
+		switch value, copied := wanted[c.Name]; {
+		case chosen || !copied:
+		case c.Value != nil && *c.Value == value:
+			delete(wanted, c.Name)
+		case slices.Contains(s.LocalConfigs, c.Name):
+			delete(wanted, c.Name)
+			differ = append(differ, c.Name)
+		}
+	}
+	return differ
+}
+
 // syncConfigs sets the configs that differ.
 func (r *round) syncConfigs(ctx context.Context) {
 	names, skipped := slices.Sorted(maps.Keys(r.followed)), map[string]bool{}
 	configs, failed := r.source.EachTopicConfigs(ctx, names)
 	var effective map[string][]ops.ConfigEntry
-	if r.mirror.KeepRecords {
+	rejoined := func(topic string) bool { return r.topics[topic].RejoinedMs > 0 }
+	if r.mirror.KeepRecords || slices.ContainsFunc(names, rejoined) {
 		effective, _ = r.local.EachTopicConfigs(ctx, names) // an unknown value counts as a risk
 	}
 	for _, topic := range names {
@@ -185,6 +203,15 @@ func (r *round) syncConfigs(ctx context.Context) {
 		wanted, left := wantedConfigs(r.mirror.Settings, topic, configs[topic])
 		for _, name := range left {
 			skipped[name] = true
+		}
+		if rejoined(topic) && len(wanted) > 0 {
+			if effective[topic] == nil {
+				r.fail("configs", topic, "", errors.New("cannot read the configs in this cluster"))
+				continue
+			}
+			for _, name := range keepLocalConfigs(r.mirror.Settings, wanted, effective[topic]) {
+				skipped[name] = true
+			}
 		}
 		img := r.cfg.Image() // a failover may have begun during this round
 		changes, withheld := configChanges(r.mirror.Settings, img.TopicConfig(topic), effective[topic], wanted)

@@ -83,6 +83,7 @@ type slowResults struct {
 	problems              []report.MirrorProblem
 	skipped, missingUsers []string
 	withheldACLs          int
+	upstream              []report.MirrorRoute
 }
 
 func newWorker(cfg Config, m mirror.Mirror, stop context.CancelFunc) *worker {
@@ -232,7 +233,7 @@ func (w *worker) publish(r *round) {
 		s.Coverage = new(*w.coverage)
 		s.Coverage.BehindCut = bounded(w.behindCut)
 	}
-	s.WithheldACLs = w.slow.withheldACLs
+	s.WithheldACLs, s.Upstream = w.slow.withheldACLs, w.slow.upstream
 	if w.gains(r) {
 		w.gainedAt = r.began
 	}

@@ -26,11 +26,14 @@ const maxCompareBytes = 1 << 20
 func RoleOf(img *metadata.Image, tp model.TopicPartition) partition.MirrorRole {
 	t, ok := mirror.TopicOf(img, tp.Topic)
 	if !ok {
-		return partition.MirrorRole{}
+		return partition.MirrorRole{Fence: mirror.ClosedBy(img, tp.Topic)}
 	}
 	p := mirror.PartitionOf(img, tp)
 	role := partition.MirrorRole{Mirror: t.Mirror, Copies: t.Follows(), TakesOver: t.State == mirror.Promoting && p.Takeover == nil,
-		Rebuilds: p.Rebuild}
+		Rebuilds: p.Rebuild, PromotionEpoch: t.PromotionEpoch, Fence: mirror.ClosedBy(img, tp.Topic)}
+	if p.Permit != nil && p.Permit.Own > 0 {
+		role.Revert = *p.Permit
+	}
 	if p.Truncated != nil {
 		role.Truncated = *p.Truncated
 	}
@@ -276,6 +279,9 @@ func (t *Task) takeOver(cfg mirror.Config, epoch model.LeaderEpoch, nextProducer
 	aborted, err := t.abortedBy(result)
 	if result.Aborted = len(aborted); err != nil || result.Fork < 0 {
 		return nil
+	}
+	for _, a := range aborted {
+		result.Unstable = max(result.Unstable, result.Fork-a.First)
 	}
 	t.mu.Lock() // a report can have the takeover from the metadata before Configure gets it
 	t.aborted = aborted[:min(len(aborted), mirror.MaxAborted)]

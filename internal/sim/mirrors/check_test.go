@@ -38,7 +38,8 @@ func (b *broker) check() {
 			w.wrote(batch)
 		}
 		// A former source may hold, and then commit, records of its own until it has truncated them.
-		if copies && (c.name == "B" || batch.LeaderEpoch() >= w.promotionEpoch) && !w.wasWritten(batch) {
+		own := w.drilled && batch.LeaderEpoch() > w.a.partition().LeaderEpoch
+		if copies && !own && (c.name == "B" || batch.LeaderEpoch() >= w.promotionEpoch) && !w.wasWritten(batch) {
 			w.failf("OnlySourceBatches: %s has %v, which the source never committed", b, batch)
 		}
 	}

@@ -173,6 +173,7 @@ func (b *broker) String() string { return fmt.Sprint(b.c.name, b.id) }
 
 func (b *broker) start() {
 	features := controller.SupportedFeatures()
+	features[mirror.SwitchCapability] = metadata.VersionRange{Max: 1}
 	features[mirror.Capability], features[metadata.CoordinatorsCapability] = metadata.VersionRange{Max: 1}, metadata.VersionRange{Max: 1}
 	r := b.c.decide(&controller.RegisterBroker{Broker: b.id, ClusterID: b.c.name, Incarnation: b.c.w.newID(), Features: features,
 		Endpoints: []metadata.Endpoint{{Name: "P", Host: b.String(), Port: 1}}, Dirs: []model.DirectoryID{{1, byte(b.id)}},
@@ -293,7 +294,7 @@ func (b *broker) checkCheckpoint() {
 	}
 }
 
-func (b *broker) Save(_ *partition.Partition, off model.Offset) error {
+func (b *broker) Save(_ *partition.Partition, _, off model.Offset) error {
 	if b.c.w.faults && b.c.w.chance(20) {
 		return mirror.ErrCannotSave
 	}

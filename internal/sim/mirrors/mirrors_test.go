@@ -46,6 +46,7 @@ type world struct {
 	unclean, withoutIDs, keepRecords, followTruncation bool
 
 	localUnclean bool // in the cluster that copies
+	drilled      bool // that cluster has reverted a failover, so a replica can hold its own records until it truncates
 	extended     bool
 	syncInterval int // in steps, at most
 

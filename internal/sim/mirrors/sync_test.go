@@ -132,6 +132,8 @@ func (a *admin) send() error {
 
 func (a *admin) Close() {}
 
+func (a *admin) Mirrors(context.Context) ([]report.Mirror, error) { return nil, nil }
+
 func (a *admin) Credentials(context.Context, ...string) ([]ops.Credential, error) { return nil, nil }
 
 func (a *admin) EachTopicConfigs(context.Context, []string) (map[string][]ops.ConfigEntry, map[string]error) {

@@ -100,6 +100,7 @@ func (c *Coordinator) newCore(_ int32, epoch model.LeaderEpoch) *txn.Core {
 	core := txn.New(cfg, c.cluster, epoch)
 	core.ExpireBy(c.cfg.TrustedNow)
 	core.LimitBy(&c.memory)
+	core.AbortIf(c.fencedTransactions)
 	return core
 }
 

@@ -2,9 +2,12 @@ package txncoord
 
 import (
 	"errors"
+	"slices"
 
+	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
+	"tidemark/internal/txn"
 )
 
 // becameMirror reports whether a marker was rejected because of a failback. The other cluster has decided the transaction's
@@ -15,4 +18,60 @@ func (c *Coordinator) becameMirror(tp model.TopicPartition, err error) bool {
 	}
 	topic, _ := mirror.TopicOf(c.cfg.Image(), tp.Topic)
 	return topic.Follows()
+}
+
+// checkFences rejects a new transaction in a fenced topic with an error that every client retries. An ongoing one may add
+// partitions until the fence closes.
+func (c *Coordinator) checkFences(r txn.Add) error {
+	img, fenced := c.cfg.Image(), false
+	for _, tp := range r.Partitions {
+		f, ok := mirror.FenceOf(img, tp.Topic)
+		if f.Closed {
+			return txn.ErrConcurrent
+		}
+		fenced = fenced || ok
+	}
+	if !fenced {
+		return nil
+	}
+	if d, err := c.Describe(r.ID); err == nil && d.State != txn.Ongoing {
+		return txn.ErrConcurrent
+	}
+	return nil
+}
+
+// fencedTransactions selects the transactions that a closed fence aborts. It returns nil if there is no such fence.
+func (c *Coordinator) fencedTransactions() func(txn.Description) bool {
+	topics, producers := map[string]bool{}, map[model.ProducerID]bool{}
+	for topic, f := range mirror.Fences(c.cfg.Image()) {
+		if !f.Closed {
+			continue
+		}
+		topics[topic] = true
+		for _, id := range f.Producers {
+			producers[id] = true
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+	return func(d txn.Description) bool {
+		return producers[d.Producer.ID] ||
+			slices.ContainsFunc(d.Partitions, func(tp model.TopicPartition) bool { return topics[tp.Topic] })
+	}
+}
+
+// FencesChanged aborts the transactions of topics whose fence has closed. It is an observer.Subscriber, and does not block.
+func (c *Coordinator) FencesChanged(img *metadata.Image, d *metadata.Delta) {
+	closed := func(r metadata.Resource) bool {
+		return r.Type == metadata.TopicResource && mirror.ClosedBy(img, r.Name) != ""
+	}
+	if d == nil || !slices.ContainsFunc(d.ConfigChanges(), closed) {
+		return
+	}
+	go func() {
+		for _, l := range c.host.Leaderships() {
+			_ = l.Do((*txn.Core).AbortSelected) // a coordinator that is loading does this with its first timeout check
+		}
+	}()
 }

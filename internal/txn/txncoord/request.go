@@ -55,6 +55,10 @@ func (c *Coordinator) Add(r txn.Add, reply func([]error)) {
 		reply(r.Fail(err))
 		return
 	}
+	if err := c.checkFences(r); err != nil {
+		reply(r.Fail(err))
+		return
+	}
 	ask(c, r.ID, (*txn.Core).Add, r, func(res txn.Result) { reply(r.Fail(res.Err)) })
 }
 

@@ -1,0 +1,118 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/cli/change"
+	"tidemark/internal/cli/command"
+	"tidemark/internal/cli/flags"
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/mirror"
+	"tidemark/internal/mirror/switchover"
+)
+
+const revertHelp = `End a drill, or undo a mistaken failover: discard what this cluster has written
+since the failover, and follow the source again. The source is only read.
+
+The records are listed first, and then moved to lost-found. Group offsets and
+copied configs return to the source's. A compacted partition that had own
+records is copied again. If the command is interrupted, run it again.`
+
+func newRevert(env command.Env) *cobra.Command {
+	t := &target{env: env}
+	unsaved, quiet := false, flags.Duration(report.QuietPeriod)
+	c := t.command(&cobra.Command{Use: "revert NAME", Short: "Undo a failover, and follow the source again", Long: revertHelp,
+		Example: "  tidemark mirrors revert dr --dry-run"},
+		func(ctx context.Context) error { return t.revert(ctx, unsaved, time.Duration(quiet)) })
+	c.Flags().Var(&quiet, "quiet-period", "first wait until no producer has written here for this long, at most 1m")
+	t.addTopicFlag(c)
+	c.Flags().BoolVar(&unsaved, "discard-unsaved", false,
+		"also discard records that lost-found cannot keep, and with --keep-records those that a rebuild deletes")
+	t.change.Add(c)
+	t.wait.Add(c, "the topics have caught up")
+	t.wait.Wait, c.Flag("wait").DefValue = true, "true"
+	return c
+}
+
+func (t *target) revert(ctx context.Context, unsaved bool, quiet time.Duration) error {
+	if quiet > report.QuietPeriod {
+		return command.Usagef("--quiet-period %v: expected at most 1m", quiet)
+	}
+	m, err := t.describe(ctx)
+	if err != nil {
+		return err
+	}
+	var p *switchover.Revert
+	err = t.awaitQuiet(ctx, quiet, "if the clients have moved here, stop this command and run tidemark mirrors failback on the source",
+		func(ctx context.Context) (produced map[string]int64, _ []report.MirrorRange, err error) {
+			p, err = switchover.PlanRevert(ctx, t.admin, &m, unsaved)
+			if err != nil {
+				return nil, nil, err
+			}
+			return p.Produced, p.Discard, nil
+		})
+	if err != nil {
+		return err
+	}
+	t.env.Warn(p.Warnings...)
+	c := change.Plan{JSON: p, Done: "The topics are read-only, and follow the source again.",
+		Print: func(w io.Writer) error {
+			return errors.Join(topicsPlan{p.Mirror, p.Topics}.printer("Revert")(w),
+				printDiscard(w, p.Discard, p.CappedGroups, "Those partitions are copied again if they are compacted."))
+		},
+		Apply: func() error {
+			if err := p.Apply(ctx); err != nil {
+				return err
+			}
+			t.awaitBrokers(ctx, func(m *report.Mirror) bool { return noTopicIs(mirror.Promoted)(m) && stoppedError(m) == nil })
+			return t.until(ctx, t.revertProgress(ctx, unsaved))
+		}}
+	if len(p.Topics) > 0 {
+		c.Question = "Discard what this cluster has written, and make these topics read-only?"
+	}
+	return t.change.Run(ctx, t.env, t.conn.Output, c)
+}
+
+// revertProgress also rebuilds the compacted partitions: a discarded record may have replaced the source's value of its key.
+func (t *target) revertProgress(ctx context.Context, unsaved bool) func(*report.Mirror) (change.Progress, error) {
+	progress, requested := catchUp(), false
+	return func(m *report.Mirror) (change.Progress, error) {
+		if slices.ContainsFunc(statuses(m), func(s mirror.Status) bool { return !follows(s.State) }) {
+			return change.Progress{Text: "making the topics read-only"}, nil
+		}
+		p, err := progress(m)
+		if err != nil || !p.Finished || staleError(m) == nil {
+			return p, err
+		}
+		if !requested {
+			plan, err := t.planResume(ctx, m, resumeFlags{rebuild: true, unsaved: unsaved})
+			if err == nil {
+				_, err = t.admin.AlterMirror(ctx, plan.rebuild)
+			}
+			if err != nil {
+				return p, fmt.Errorf("the topics follow the source, but compacted ones need tidemark mirrors resume --rebuild: %w", err)
+			}
+			requested = true
+		}
+		return change.Progress{Text: "copying the compacted partitions again"}, nil
+	}
+}
+
+func (t *target) warnIfReverting(m *report.Mirror) {
+	var names []string
+	for _, s := range statuses(m) {
+		if s.Reverting {
+			names = append(names, partitionName(&s))
+		}
+	}
+	if len(names) > 0 {
+		t.env.Warn("a revert has not finished, so a failover keeps the drill's records for good in: " + someOf(names))
+	}
+}

@@ -1,0 +1,55 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+
+	"tidemark/internal/acl"
+	"tidemark/internal/mirror"
+)
+
+// putACLRecord leaves out what exceeds the limit. An ACL that is in no record is never removed.
+func putACLRecord(t *step, r mirror.ACLRecord, set map[string]bool) {
+	ids := slices.Sorted(maps.Keys(set))
+	for _, id := range ids[min(len(ids), mirror.MaxFingerprints):] {
+		delete(set, id)
+	}
+	changes := r.Replace(t.img.Configs[mirror.Resource()], set)
+	for _, name := range slices.Sorted(maps.Keys(changes)) {
+		t.emit(configRecord(mirror.Resource(), name, changes[name]))
+	}
+}
+
+// recordUnownedACLs completes mirror.ACLBaseline with the promotion of the first topic.
+func recordUnownedACLs(t *step, m mirror.Mirror) {
+	promoted := func(name string) bool {
+		state, _ := mirror.TopicOf(t.img, name)
+		return !state.Follows()
+	}
+	if !m.ACLs || slices.ContainsFunc(mirror.Topics(t.img, m.Name), promoted) {
+		return
+	}
+	owned, unowned := mirror.OwnedACLs(m.Name).Read(t.img.Configs[mirror.Resource()]), map[string]bool{}
+	for _, stored := range t.img.ACLs {
+		if id := mirror.Fingerprint(m.SourceClusterID, acl.Stored(stored)); !owned[id] {
+			unowned[id] = true
+		}
+	}
+	putACLRecord(t, mirror.UnownedACLs(m.Name), unowned)
+}
+
+// retireACLs keeps the record of a mirror that is deleted, for the next mirror of the same source.
+func retireACLs(t *step, m mirror.Mirror, topics []string) {
+	configs := t.img.Configs[mirror.Resource()]
+	retired := mirror.OwnedACLs(m.Name).Read(configs)
+	if len(retired) == 0 {
+		return
+	}
+	for _, topic := range topics {
+		retired[mirror.TopicFingerprint(m.SourceClusterID, topic)] = true
+	}
+	maps.Copy(retired, mirror.RetiredACLs.Read(configs))
+	if len(retired) <= mirror.MaxFingerprints { // a part could lack the topics that protect their applications' ACLs
+		putACLRecord(t, mirror.RetiredACLs, retired)
+	}
+}

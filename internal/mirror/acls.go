@@ -1,0 +1,99 @@
+package mirror
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/acl"
+	"tidemark/internal/metadata"
+)
+
+// ACLRecord is a set of fingerprints in cluster-wide configs. Its value is their prefix, which a number follows.
+type ACLRecord string
+
+// OwnedACLs records the ACLs that a mirror removes when they disappear from its source.
+func OwnedACLs(name string) ACLRecord { return ACLRecord(ConfigPrefix + name + ".acls.") }
+
+// UnownedACLs records the other ACLs that this cluster had when the mirror's first topic was promoted.
+func UnownedACLs(name string) ACLRecord { return ACLRecord(ConfigPrefix + name + ".unowned-acls.") }
+
+// InheritedACLs records the source's ACLBaseline after a failback or a switch. The fingerprints have this cluster's ID.
+func InheritedACLs(name string) ACLRecord { return ACLRecord(ConfigPrefix + name + ".inherited-acls.") }
+
+// RetiredACLs records the ACLs that deleted mirrors owned, and their topics. No mirror's name begins with '-'.
+const RetiredACLs ACLRecord = ConfigPrefix + "-retired.acls."
+
+// MaxFingerprints bounds a record that the controller writes, so that it fits in a metadata batch.
+const MaxFingerprints = 30_000
+
+const (
+	fingerprintLength     = 16
+	fingerprintsPerConfig = 1500 // within the limit of a config value
+)
+
+// Fingerprint identifies an ACL of a source cluster.
+func Fingerprint(sourceID string, a acl.ACL) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q %d %q %q %d %d", sourceID, a.Type, a.Name, a.Pattern, a.Principal, a.Host,
+		a.Operation, a.Does))
+	return base64.RawURLEncoding.EncodeToString(sum[:])[:fingerprintLength]
+}
+
+// TopicFingerprint identifies a topic of a source cluster in RetiredACLs.
+func TopicFingerprint(sourceID, topic string) string {
+	return Fingerprint(sourceID, acl.ACL{Resource: acl.Resource{Name: topic}})
+}
+
+// IsFingerprint reports whether text has the length of one, and nothing that would split it.
+func IsFingerprint(text string) bool {
+	return len(text) == fingerprintLength && !strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c > '~' })
+}
+
+// Read returns the fingerprints in the configs of Resource.
+func (r ACLRecord) Read(configs map[string]string) map[string]bool {
+	set := map[string]bool{}
+	for key, value := range configs {
+		if strings.HasPrefix(key, string(r)) {
+			for id := range strings.FieldsSeq(value) {
+				set[id] = true
+			}
+		}
+	}
+	return set
+}
+
+// Replace returns the changes of configs after which the record is set, or none if it already is. A nil value deletes a config.
+func (r ACLRecord) Replace(configs map[string]string, set map[string]bool) map[string]*string {
+	changes := map[string]*string{}
+	if maps.Equal(r.Read(configs), set) {
+		return changes
+	}
+	for key := range configs {
+		if strings.HasPrefix(key, string(r)) {
+			changes[key] = nil
+		}
+	}
+	n := 0
+	for some := range slices.Chunk(slices.Sorted(maps.Keys(set)), fingerprintsPerConfig) {
+		changes[string(r)+strconv.Itoa(n)] = new(strings.Join(some, " "))
+		n++
+	}
+	return changes
+}
+
+// ACLBaseline lists the ACLs that this cluster had when it became the writer. The former source applies only the changes since then.
+func ACLBaseline(img *metadata.Image, name string) []string {
+	configs := img.Configs[Resource()]
+	set := OwnedACLs(name).Read(configs)
+	maps.Copy(set, UnownedACLs(name).Read(configs))
+	return slices.Sorted(maps.Keys(set))
+}
+
+// DeniesAllWrites reports whether an ACL denies WRITE on topics to every principal, which is how an operator fences a source by hand.
+func DeniesAllWrites(a acl.ACL) bool {
+	return a.Type == acl.Topic && a.Does == acl.Deny && a.Operation == acl.Write && a.Principal == acl.WildcardPrincipal
+}

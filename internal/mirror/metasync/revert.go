@@ -1,0 +1,90 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/mirror"
+	"tidemark/internal/model"
+	"tidemark/internal/ops"
+)
+
+func (s *Service) recentlyProduced() map[string]int64 {
+	ages := map[string]int64{}
+	for topic, at := range s.cfg.LastProduced() {
+		if age := time.Since(at); age < report.QuietPeriod && !model.HoldsClusterState(topic) {
+			ages[topic] = max(age.Milliseconds(), 0)
+		}
+	}
+	return ages
+}
+
+// checkRevert reports the promoted topics that cannot follow their source again. The leaders check the same before they truncate.
+func (s *Service) checkRevert(ctx context.Context, source *ops.Admin, name string, catalog ops.Catalog, out *report.MirrorCheck) error {
+	img := s.cfg.Image()
+	m, _ := mirror.Lookup(img, name)
+	if err := checkCluster(m, catalog); err != nil {
+		return err
+	}
+	for _, topic := range mirror.Topics(img, name) {
+		state, _ := mirror.TopicOf(img, topic)
+		switch {
+		case state.Follows():
+		case !sameTopic(state, catalog, topic):
+			out.Problems = append(out.Problems, problem("topics", topic, "", errors.New("it was deleted or recreated in the source")))
+		case model.LeaderEpoch(catalog.Topics[topic].LeaderEpoch) >= state.PromotionEpoch:
+			out.Problems = append(out.Problems, problem("topics", topic, "", errors.New("the source has followed this cluster since "+
+				"the promotion; run tidemark mirrors switch on the source, or if it was promoted again, tidemark mirrors failback here")))
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, routesTimeout)
+	defer cancel()
+	theirs, _ := source.Mirrors(limited) // fails for Apache Kafka, which has no fences
+	if slices.ContainsFunc(theirs, func(o report.Mirror) bool { return o.Fence != nil && o.SourceClusterID == s.cfg.ClusterID }) {
+		out.Warnings = append(out.Warnings, "the source is still fenced; run tidemark mirrors switch --cancel here afterwards")
+	}
+	return s.checkDrillGroups(ctx, source, m, out)
+}
+
+// checkDrillGroups reports the source's groups that still consume here. They would keep their own offsets, and skip input after
+// a real failover.
+func (s *Service) checkDrillGroups(ctx context.Context, source *ops.Admin, m mirror.Mirror, out *report.MirrorCheck) error {
+	selection, err := newSelection(m.Settings)
+	if err != nil {
+		return err
+	}
+	local, err := s.cfg.Local()
+	if err != nil {
+		return err
+	}
+	defer local.Close()
+	groups, err := local.GroupListing(ctx)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		if !g.HasMembers() || !selection.groups.selects(g.ID) {
+			continue
+		}
+		offsets, err := localGroup{source, g.ID, g.Protocol == "share"}.read(ctx, func(partition) bool { return true })
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return atSource(err)
+		}
+		topics := map[string]bool{}
+		for tp := range offsets {
+			topics[tp.Topic] = true
+		}
+		for _, topic := range slices.Sorted(maps.Keys(topics)) {
+			out.Problems = append(out.Problems, problem("offsets", topic, "", fmt.Errorf("the source's group %s has members in this "+
+				"cluster; stop them, or use tidemark mirrors alter --exclude-groups", g.ID)))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package switchover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"tidemark/internal/acl"
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/legible"
+	"tidemark/internal/mirror"
+	"tidemark/internal/ops"
+)
+
+// CheckWritable returns an error if an ACL denies every principal WRITE on one of the topics. A manual fence leaves that behind.
+// It returns nil if the ACLs cannot be read, as in a cluster without an authorizer.
+func CheckWritable(ctx context.Context, admin *ops.Admin, topics []string) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a failover must not wait for this
+	defer cancel()
+	filter := acl.Any
+	filter.Principal = new(acl.WildcardPrincipal)
+	all, _ := admin.ACLs(ctx, filter)
+	for _, a := range all {
+		for _, topic := range topics {
+			if mirror.DeniesAllWrites(a) && a.Host == acl.Wildcard && appliesTo(a, topic) {
+				return deniedError(a, topic)
+			}
+		}
+	}
+	return nil
+}
+
+func deniedError(a acl.ACL, topic string) error {
+	resource := "--topic " + legible.ShellWord(a.Name)
+	if a.Pattern == acl.Prefixed {
+		resource += " --prefix"
+	}
+	return fmt.Errorf("an ACL of this cluster denies WRITE on topic %s to every principal; remove it with "+
+		"tidemark acls delete --principal 'User:*' --host '*' --operation write --deny %s", topic, resource)
+}
+
+// compareGrants warns of the grants on the topics that only the standby has, because they come into force for production.
+func (s *Switch) compareGrants(ctx context.Context) []string {
+	own, err := s.clusters.Standby.ACLs(ctx, acl.Any)
+	source, sourceErr := s.clusters.Source.ACLs(ctx, acl.Any)
+	if err = cmp.Or(err, sourceErr); err != nil {
+		return []string{"cannot compare the clusters' ACLs: " + err.Error()}
+	}
+	inSource := map[acl.ACL]bool{}
+	for _, a := range source {
+		inSource[a] = true
+	}
+	own = slices.DeleteFunc(own, func(a acl.ACL) bool {
+		return inSource[a] || a.Does != acl.Allow ||
+			!slices.ContainsFunc(s.Topics, func(topic string) bool { return appliesTo(a, topic) })
+	})
+	return warnOfACLs("these principals have grants on the topics that the source lacks", own)
+}
+
+// addedACLs warns of the ACLs that were created since the promotion. They may concern this cluster's own applications, so they stay.
+func addedACLs(ctx context.Context, admin *ops.Admin, m *report.Mirror) []string {
+	all, err := admin.ACLs(ctx, acl.Any)
+	if err != nil {
+		return []string{"cannot list the ACLs: " + err.Error()}
+	}
+	all = slices.DeleteFunc(all, func(a acl.ACL) bool {
+		_, known := slices.BinarySearch(m.ACLBaseline, mirror.Fingerprint(m.SourceClusterID, a))
+		return known
+	})
+	return warnOfACLs("ACLs were created here since the failover, and stay until you delete them; their principals", all)
+}
+
+func appliesTo(a acl.ACL, topic string) bool {
+	filter := acl.Any
+	filter.Type, filter.Name, filter.Pattern = acl.Topic, &topic, acl.Matching
+	return filter.Matches(&a)
+}
+
+func warnOfACLs(text string, entries []acl.ACL) []string {
+	if len(entries) == 0 {
+		return nil
+	}
+	principals := map[string]bool{}
+	for _, a := range entries {
+		principals[a.Principal] = true
+	}
+	names := slices.Sorted(maps.Keys(principals))
+	if len(names) > 10 {
+		names = append(names[:10], "and others")
+	}
+	return []string{text + ": " + strings.Join(names, ", ")}
+}

@@ -1,0 +1,112 @@
+package switchover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/mirror"
+	"tidemark/internal/model"
+	"tidemark/internal/ops"
+)
+
+// Revert is a validated plan to make promoted topics follow their source again.
+type Revert struct {
+	Mirror string   `json:"mirror"`
+	Topics []string `json:"topics"`
+	// Discard are the offsets that this cluster wrote. They go to lost-found.
+	Discard []report.MirrorRange `json:"discard"`
+	// CappedGroups have committed offsets in Discard.
+	CappedGroups []string `json:"cappedGroups"`
+	// Produced has the time in milliseconds since producers wrote to a topic here, if that is within report.QuietPeriod.
+	Produced map[string]int64 `json:"producedAgoMs,omitempty"`
+	Warnings []string         `json:"warnings,omitempty"`
+
+	admin   *ops.Admin
+	request mirror.Request
+	forks   ops.Offsets
+	ends    ops.Offsets
+}
+
+// PlanRevert plans the revert of the topics that m lists. For unsaved, see mirror.Permit.
+func PlanRevert(ctx context.Context, admin *ops.Admin, m *report.Mirror, unsaved bool) (*Revert, error) {
+	if m.SettingsHidden {
+		return nil, errors.New("a revert requires DESCRIBE_CONFIGS on the cluster, to read the mirror's settings")
+	}
+	p := &Revert{Mirror: m.Name, Topics: []string{}, Discard: []report.MirrorRange{}, admin: admin, forks: ops.Offsets{},
+		request: mirror.Request{Action: mirror.Revert, Mirror: m.Name}}
+	for _, t := range m.Topics {
+		p.request.Topics = append(p.request.Topics, mirror.TopicRequest{Name: t.Topic, PromotionEpoch: t.PromotionEpoch, Unsaved: unsaved})
+		if follows(t.State) {
+			continue
+		}
+		p.Topics = append(p.Topics, t.Topic)
+		for _, s := range t.Statuses {
+			if s.Takeover != nil {
+				p.forks[model.TopicPartition{Topic: s.Topic, Partition: s.Partition}] = int64(s.Takeover.Fork)
+			}
+		}
+	}
+	validation := p.request
+	validation.ValidateOnly = true
+	if _, err := admin.AlterMirror(ctx, validation); err != nil {
+		return nil, err
+	}
+	check, err := admin.CheckSource(ctx, ops.SourceCheck{Mirror: m.Name, Settings: m.Settings, Revert: true})
+	problems := slices.DeleteFunc(check.Problems, func(o report.MirrorProblem) bool { return !slices.Contains(p.Topics, o.Topic) })
+	if err = cmp.Or(err, ops.ProblemsError(problems)); err != nil {
+		return nil, fmt.Errorf("cannot follow the source again: %w", err)
+	}
+	p.Produced, p.Warnings = check.Produced, check.Warnings
+	if m.Settings.ACLs && len(p.Topics) > 0 {
+		p.Warnings = append(p.Warnings, addedACLs(ctx, admin, m)...)
+	}
+	maps.DeleteFunc(p.Produced, func(topic string, _ int64) bool { return !slices.Contains(p.Topics, topic) })
+	if p.ends, err = p.readEnds(ctx); err != nil {
+		return nil, err
+	}
+	for _, tp := range slices.SortedFunc(maps.Keys(p.ends), model.TopicPartition.Compare) {
+		if fork, end := model.Offset(p.forks[tp]), model.Offset(p.ends[tp]); end > fork {
+			p.Discard = append(p.Discard, report.MirrorRange{Topic: tp.Topic, Partition: tp.Partition,
+				Range: mirror.Range{From: fork, To: end}})
+		}
+	}
+	p.CappedGroups, err = admin.CapBeforeTruncation(ctx, p.forks, true)
+	return p, err
+}
+
+func (p *Revert) readEnds(ctx context.Context) (ends ops.Offsets, err error) {
+	if len(p.forks) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	err = ops.Retry(ctx, func() (err error) {
+		_, ends, err = p.admin.LogRanges(ctx, slices.Collect(maps.Keys(p.forks)))
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot preview the records to discard: %w", err)
+	}
+	return ends, nil
+}
+
+// Apply starts the revert, unless the topics have records that the plan does not list. The leaders finish it.
+func (p *Revert) Apply(ctx context.Context) error {
+	ends, err := p.readEnds(ctx)
+	if err != nil {
+		return err
+	}
+	if !maps.Equal(ends, p.ends) {
+		return errors.New("nothing was changed, because producers still write to this cluster; stop them and run the command again")
+	}
+	if _, err := p.admin.CapBeforeTruncation(ctx, p.forks, false); err != nil {
+		return err
+	}
+	_, err = p.admin.AlterMirror(ctx, p.request)
+	return err
+}

@@ -1,0 +1,249 @@
+package mirrors
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/acl"
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/lostfound"
+	"tidemark/internal/mirror"
+	"tidemark/internal/ops"
+	"tidemark/internal/vfs"
+	"tidemark/test/cluster"
+	"tidemark/test/level"
+)
+
+func reads(user string) acl.ACL { return entry(acl.Allow, user, acl.Read, acl.Topic, "orders") }
+
+func (s *site) grant(entries ...acl.ACL) {
+	s.Helper()
+	s.ok(s.admin.CreateACLs(s.Context(), entries))
+}
+
+func (s *site) revoke(user string) {
+	s.Helper()
+	f := acl.Any
+	f.Principal = new("User:" + user)
+	_, err := s.admin.DeleteACLs(s.Context(), []acl.Filter{f})
+	s.ok(err)
+}
+
+// setup describes what an operator has configured: the ACLs, and the topics' overrides and replica counts.
+func (s *site) setup(topics ...string) (lines []string) {
+	s.Helper()
+	entries, err := s.admin.ACLs(s.Context(), acl.Any)
+	s.ok(err)
+	for _, a := range entries {
+		lines = append(lines, fmt.Sprint(a))
+	}
+	catalog, err := s.admin.Catalog(s.Context(), topics)
+	s.ok(err)
+	for _, topic := range topics {
+		configs, err := s.admin.Configs(s.Context(), ops.TopicConfigs(topic))
+		s.ok(err)
+		for name, c := range configs {
+			if c.Override {
+				lines = append(lines, fmt.Sprintf("%s %s=%s", topic, name, *c.Value))
+			}
+		}
+		for _, p := range catalog.Topics[topic].Partitions {
+			lines = append(lines, fmt.Sprintf("%s-%d has %d replicas", topic, p.Partition, len(p.Replicas)))
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// Drills and switches alternate, ten of each at the long level. They leave nothing behind, and a real failover then works.
+func TestDrillsAndSwitches(t *testing.T) {
+	level.Integration(t)
+	rounds, nodes := 2, 1
+	if level.IsLong() {
+		rounds, nodes = 10, 3
+	}
+	east, west := start(t, nodes, authorized...), start(t, nodes, authorized...)
+	east.create("orders", 2, "retention.ms=864000000")
+	east.create("state", 1, "cleanup.policy=compact")
+	east.produce("state", 0, "kept")
+	east.grant(reads("app"))
+	west.grant(reads("analyst"))
+	west.follow("dr", east, "orders|state", "--acls", "--config", "retention.ms=-1",
+		"--replication-factor", fmt.Sprint(min(nodes, 2)))
+	west.awaitACLs(reads("app"), reads("analyst"))
+	before := map[*site][]string{east: east.setup("orders", "state"), west: west.setup("orders", "state")}
+	settings := west.await("dr", "the mirror", func(*report.Mirror) bool { return true }).Settings
+
+	var want []string
+	writer, standby := east, west
+	for i := range rounds {
+		write := func(value string) {
+			want = append(want, fmt.Sprint(value, i))
+			writer.produce("orders", 0, want[len(want)-1])
+		}
+		position := writer.highWatermarks("orders")["orders"][0]
+		write("before")
+		writer.commit("billing", "orders", position)
+		standby.awaitCopy(writer, "orders")
+		standby.mirrors("failover", "dr", "--yes")
+		standby.produce("orders", 0, "drill", "drill")
+		standby.produce("state", 0, "drill")
+		standby.commit("billing", "orders", position+2)
+		write("during")
+		standby.rejects("mirrors revert", "failback", "dr", "--source", writer.addr, "--yes")
+		standby.rejects("mirrors revert", "resume", "dr")
+		standby.mirrors("revert", "dr", "--yes", "--quiet-period", "1ms")
+		standby.awaitOffset("billing", "orders", position)
+
+		user := fmt.Sprint("temporary", i)
+		writer.grant(reads(user))
+		write("after")
+		standby.mirrors("switch", "dr", "--yes")
+		writer, standby = standby, writer
+		writer.revoke(user)
+		writer.wantValues("orders", strings.Join(want, " "))
+		writer.wantValues("state", "kept")
+		writer.awaitOffset("billing", "orders", position)
+	}
+	west.awaitRounds("dr", 7)
+	for s, lines := range before {
+		if got := s.setup("orders", "state"); !slices.Equal(got, lines) {
+			t.Errorf("a cluster began with %q, and ends with %q", lines, got)
+		}
+	}
+	west.await("dr", "the first settings", func(m *report.Mirror) bool {
+		return m.State == mirror.Mirroring && fmt.Sprint(m.Settings) == fmt.Sprint(settings)
+	})
+	west.mirrors("verify", "dr")
+	east.kill()
+	west.mirrors("failover", "dr", "--yes")
+	west.produce("orders", 0, "disaster")
+	west.rejects("cannot follow the source", "revert", "dr", "--yes")
+	west.wantValues("orders", strings.Join(want, " ")+" disaster")
+}
+
+// The steps are those of release 0.4's runbook, which deletes the mirrors and fences with an ACL.
+func TestRevocationsSurviveFailbacks(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1, authorized...), start(t, 1, authorized...)
+	east.create("orders", 1)
+	east.grant(reads("app"), reads("first"), reads("second"), reads("third"))
+	west.follow("dr", east, "orders", "--acls")
+	wantACLs := func(s *site, name string, want ...acl.ACL) {
+		t.Helper()
+		s.awaitRounds(name, 7)
+		got, err := s.admin.ACLs(t.Context(), acl.Any)
+		if err != nil || len(got) != len(want) {
+			t.Fatalf("the ACLs are %v (%v), want %v", got, err, want)
+		}
+		s.awaitACLs(want...)
+	}
+	west.mirrors("failover", "dr", "--yes")
+	west.revoke("first")
+	east.mirrors("failback", "back", "--source", west.addr, "--yes", "--wait")
+	wantACLs(east, "back", reads("app"), reads("second"), reads("third"))
+
+	fence := entry(acl.Deny, "*", acl.Write, acl.Topic, "orders")
+	west.grant(fence)
+	east.mirrors("promote", "back", "--yes", "--wait")
+	west.mirrors("delete", "dr", "--yes")
+	west.mirrors("failback", "dr", "--source", east.addr, "--yes", "--wait")
+	east.mirrors("delete", "back", "--yes")
+	east.revoke("second")
+	wantACLs(west, "dr", reads("app"), reads("third"), fence)
+	west.rejects("denies WRITE", "switch", "dr", "--yes")
+	if out := west.mirrors("failover", "dr", "--yes"); !strings.Contains(out, "denies WRITE") || strings.Contains(out, "are writable") {
+		t.Errorf("the failover prints %q", out)
+	}
+
+	west.mirrors("delete", "dr", "--yes")
+	cluster.DeleteTopic(t, west.addr, "orders")
+	east.revoke("third")
+	west.follow("anew", east, "orders", "--acls")
+	wantACLs(west, "anew", reads("app"), fence)
+}
+
+// After a rehearsed failover, a failback on production waits, although the records have old timestamps.
+func TestFailbackWaitsForQuietProducers(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1), start(t, 1)
+	east.create("orders", 1)
+	west.follow("dr", east, "orders")
+	west.mirrors("failover", "dr", "--yes")
+	west.rejects("mirrors revert", "failback", "dr", "--source", east.addr, "--yes")
+	live := &kgo.Record{Topic: "orders", Value: []byte("live"), Timestamp: time.Now().Add(-time.Hour)}
+	east.ok(east.cl.ProduceSync(t.Context(), live).FirstErr())
+	failback := []string{"failback", "back", "--source", west.addr, "--yes", "--wait"}
+	east.rejects("may still be in production", append(failback, "--timeout", "1s")...)
+	east.produce("orders", 0, "still")
+	east.wantValues("orders", "live still")
+	if level.IsLong() {
+		east.mirrors(failback...)
+		east.wantValues("orders", "")
+	}
+}
+
+func TestFailbackReportsDiscardedCommit(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1), start(t, 1)
+	east.create("orders", 1)
+	west.follow("dr", east, "orders")
+	p := cluster.NewTxnProducer(t, east.addr, "app")
+	p.Begin("orders", "committed", slices.Repeat([]int32{0}, 100)...)
+	east.produce("orders", 0, "copied")
+	west.awaitCopy(east, "orders")
+	west.mirrors("pause", "dr")
+	west.awaitReason("dr", "orders", mirror.IsPaused)
+	p.End(true)
+	p.Begin("orders", "aborted", 0, 0)
+	p.End(false)
+	east.produce("orders", 0, "plain")
+	cluster.WaitTxnState(t, east.addr, "app", "CompleteAbort")
+	west.mirrors("failover", "dr", "--yes")
+
+	out := east.mirrors("failback", "back", "--source", west.addr, "--yes", "--wait")
+	if !strings.Contains(out, "Committed records that are lost: 101. That includes 100 ") {
+		t.Errorf("the preview is:\n%s", out)
+	}
+	east.wantValues("orders", "copied")
+	dir := east.c.Node(1).Dir + ".tidemark"
+	items, err := lostfound.List(vfs.ReadOnly, filepath.Join(dir, lostfound.DirName))
+	if err != nil || len(items) != 1 {
+		t.Fatalf("lost-found has %v (%v)", items, err)
+	}
+	exported := cluster.Run(t, "", "lost-found", "export", items[0].ID, "--dir", dir, "-o", "json")
+	for value, want := range map[string]int{"committed": 100, "plain": 1, "aborted": 0, "copied": 0} {
+		if got := strings.Count(exported, `"value":"`+value+`"`); got != want {
+			t.Errorf("the export has %q %d times, want %d", value, got, want)
+		}
+	}
+}
+
+// Clients that still use the standby hold up a revert and a switch, before either changes anything.
+func TestClientsOnTheStandby(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1), start(t, 1, "group.initial.rebalance.delay.ms=0")
+	east.create("orders", 1)
+	east.produce("orders", 0, "a", "b")
+	east.commit("billing", "orders", 1)
+	west.follow("dr", east, "orders")
+	consumer := connect(t, west.addr, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+	west.await("dr", "the member", func(m *report.Mirror) bool { return len(m.Sync.Notes) > 0 })
+	west.rejects("group billing", "switch", "dr", "--yes", "--timeout", "1s")
+	west.mirrors("failover", "dr", "--yes")
+	west.rejects("group billing has members", "revert", "dr", "--yes")
+	consumer.cl.LeaveGroup()
+	west.produce("orders", 0, "live")
+	west.rejects("may still be in production", "revert", "dr", "--yes", "--timeout", "1s")
+	west.mirrors("revert", "dr", "--yes", "--quiet-period", "1ms")
+
+	west.commit("billing", "orders", 2) // a consumer that was left behind, and whose output was rejected
+	west.mirrors("switch", "dr", "--yes")
+	west.awaitOffset("billing", "orders", 1)
+}
