@@ -15,7 +15,7 @@ const (
 // IsLong reports whether the long forms were requested, as `make test-long` does.
 func IsLong() bool { return os.Getenv("TIDEMARK_LONG") != "" }
 
-// Size returns quick in `make test`, and full otherwise. A test that calls it runs again, at its
+// Size returns quick with -short, which `make test` and the race suites pass. A test that calls it runs again, at its
 // full size, in `make test-integration`.
 func Size[T any](quick, full T) T {
 	if testing.Short() {

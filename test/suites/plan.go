@@ -110,7 +110,8 @@ func (tr *tree) quick() []*suite {
 		{name: "lint/vet", lane: background, env: toolEnv, command: []string{"go", "vet", "./..."}},
 		{name: "lint/web", lane: background, command: []string{"scripts/web", "check"}, needs: "npm"},
 		{name: "simulator/cluster", lane: background, repeats: "fewer seeds", flags: []string{"-seeds=200"},
-			tests: slices.Concat(tr.named(simulator, "TestCluster"), tr.named(simulator, "TestQuorum"))},
+			tests: slices.Concat(tr.named(simulator, "TestCluster"), tr.named(simulator, "TestQuorum"),
+				tr.named(simulator, "TestSameSeedSameTrace"))},
 		{name: "simulator/mirrors", lane: background, repeats: "fewer seeds", flags: []string{"-seeds=12"},
 			tests: tr.named(mirrorSimulator, "TestMirrors")},
 	}
