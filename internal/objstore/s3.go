@@ -89,8 +89,7 @@ func NewS3(cfg S3Config) (*S3, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid endpoint %q: %w", host, err)
 	}
-	// By default the library replaces AWS's host names by dual-stack ones, which bypass an IPv4 VPC endpoint's private DNS.
-	s.core.SetS3EnableDualstack(strings.Contains(host, ".dualstack."))
+	s.core.SetS3EnableDualstack(usesDualStack(host))
 	return s, nil
 }
 

@@ -3,6 +3,7 @@ package objstore
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -66,6 +67,7 @@ func TestErrorsKeepTheMeaningOfTheResponse(t *testing.T) {
 
 // Signing a URL with a known region sends no request.
 func TestDualStackIsUsedOnlyOnRequest(t *testing.T) {
+	haveAddresses(t, "127.0.0.1", "192.0.2.1", "2001:db8::1")
 	for endpoint, want := range map[string]bool{"": false, "https://s3.eu-west-1.amazonaws.com": false,
 		"https://s3.dualstack.eu-west-1.amazonaws.com": true} {
 		s := scripted(t, endpoint, func(*http.Request, *httptest.ResponseRecorder) { t.Error("a request was made") })
@@ -74,6 +76,22 @@ func TestDualStackIsUsedOnlyOnRequest(t *testing.T) {
 			t.Errorf("%q: got %v, %v", endpoint, u, err)
 		}
 	}
+}
+
+func TestMachineWithoutIPv4KeepsDualStack(t *testing.T) {
+	haveAddresses(t, "127.0.0.1", "2001:db8::1")
+	if !usesDualStack("s3.amazonaws.com") {
+		t.Error("the host name has no IPv6 address")
+	}
+}
+
+func haveAddresses(t *testing.T, ips ...string) {
+	var addrs []net.Addr
+	for _, ip := range ips {
+		addrs = append(addrs, &net.IPNet{IP: net.ParseIP(ip)})
+	}
+	interfaceAddrs = func() ([]net.Addr, error) { return addrs, nil }
+	t.Cleanup(func() { interfaceAddrs = net.InterfaceAddrs })
 }
 
 func TestVersionedBucketIsNoticed(t *testing.T) {
