@@ -37,6 +37,8 @@ func (b *Broker) restoreReplica(ctx context.Context, r tier.Restore) error {
 	}
 	t, mp, ok := img.PartitionByID(id)
 	switch {
+	case r.InPlace != nil && p.Settings().Tier.Disabling:
+		return errors.New("tiered storage is being disabled for the topic; set remote.storage.enable=true first")
 	case ok && r.InPlace != nil && img.IsTiered(t.Name):
 		if err := r.CheckInPlace(offlineReplica(img, mp, p)); err != nil || r.InPlace.ValidateOnly {
 			return err
