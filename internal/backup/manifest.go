@@ -43,6 +43,8 @@ type Manifest struct {
 	Partial      bool         `json:"partial,omitzero"`
 	Scope        *Scope       `json:"scope,omitzero"`
 	GroupConfigs GroupConfigs `json:"groupConfigs,omitempty"`
+	// UnreadGroups are share groups that have at most the offsets of the previous backup.
+	UnreadGroups []string `json:"unreadGroups,omitempty"`
 }
 
 // Topic is a topic at the time of the backup.

@@ -145,6 +145,7 @@ func PlanRestore(ctx context.Context, cl *kgo.Client, l Location, m *Manifest, o
 	p.planGroupConfigs(ctx, m)
 	slices.Sort(p.Warnings)
 	p.reportPositions()
+	p.reportUnread(m)
 	return p, nil
 }
 

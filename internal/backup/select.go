@@ -144,6 +144,7 @@ func (s *selection) add(m *Manifest) {
 		return
 	}
 	s.m.Warnings = append(s.m.Warnings, m.Warnings...)
+	s.m.UnreadGroups = append(s.m.UnreadGroups, m.UnreadGroups...)
 	for _, a := range m.ACLs {
 		entry := a.Entry()
 		if !slices.ContainsFunc(s.settled, func(f acl.Filter) bool { return f.Matches(&entry) }) {

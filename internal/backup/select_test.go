@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/objstore"
+	"tidemark/internal/ops"
 )
 
 // planSelected plans a restore of the location, with each topic renamed.
@@ -149,6 +151,22 @@ func TestNearlyEmptiedTopic(t *testing.T) {
 	s.fill(topic, "c", 10)
 	if warnings := s.backup(topic).Warnings; len(warnings) > 0 {
 		t.Errorf("after the topic has grown again: %q", warnings)
+	}
+}
+
+func TestUnreadableShareGroup(t *testing.T) {
+	s := newScene(t)
+	s.backup(s.topic(1))
+	m := s.latest()
+	r := &run{admin: ops.NewAdmin(s.client()), manifest: m,
+		baseShares: map[origin][]GroupOffset{{m.Topics[0].ID, 0}: {{Group: "known", Offset: 7}}}}
+	failing, cancel := context.WithCancel(t.Context())
+	cancel()
+	r.readShareGroup(failing, "known")
+	r.readShareGroup(failing, "new")
+	s.ok(s.save(t.Context(), m))
+	if got := fmt.Sprint(m.Topics[0].Partitions[0].Shares, s.planSelected(RestoreOptions{}).MaySkip); got != "[{known 7 }] [known new]" {
+		t.Errorf("offsets and groups at risk: %s", got)
 	}
 }
 

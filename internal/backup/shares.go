@@ -37,6 +37,9 @@ func (r *run) readShareGroup(ctx context.Context, id string) {
 	})
 	if err != nil {
 		r.warnf("share group %s has only the offsets of the previous backup, if any: %v", id, err)
+		r.mu.Lock()
+		r.manifest.UnreadGroups = append(r.manifest.UnreadGroups, id)
+		r.mu.Unlock()
 	}
 	for _, t := range r.manifest.Topics {
 		for i := range t.Partitions {
@@ -55,6 +58,17 @@ func (r *run) readShareGroup(ctx context.Context, id string) {
 				t.Partitions[i].Shares = append(t.Partitions[i].Shares, GroupOffset{Group: id, Offset: at.Start})
 				r.mu.Unlock()
 			}
+		}
+	}
+}
+
+// reportUnread names the share groups whose topics are unknown, so that not even RewindGroups can place them.
+func (p *Plan) reportUnread(m *Manifest) {
+	for _, id := range m.UnreadGroups {
+		if p.options.selectsGroup(id) && !slices.Contains(p.MaySkip, id) {
+			p.MaySkip = append(p.MaySkip, id)
+			p.omitf("share group %s may skip input, because the backup could not read its offsets; set them with "+
+				"tidemark groups reset-offsets", id)
 		}
 	}
 }
