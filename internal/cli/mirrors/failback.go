@@ -24,8 +24,9 @@ Tidemark, and the promoted cluster must still have its mirror.
 
 The topics become read-only here. Records that were never copied are listed
 first, and then moved to lost-found. If producers have written here since the
-failover, the command waits until they have stopped for a minute. To end a drill,
-use tidemark mirrors revert instead. If the command is interrupted, run it again.`
+failover, the command waits until they have stopped for a minute. To end a
+drill, use tidemark mirrors revert instead. If the command is interrupted, run
+it again.`
 
 func newFailback(env command.Env) *cobra.Command {
 	t, f := &target{env: env}, &settingFlags{}

@@ -25,9 +25,9 @@ import (
 	"tidemark/internal/ops"
 )
 
-const switchHelp = `Make this cluster the writer, and the source its standby. Nothing acknowledged is
-lost, even if clients are still running. Both clusters must run Tidemark 0.5 or
-later, and the command connects to both.
+const switchHelp = `Make this cluster the writer, and the source its standby. Nothing acknowledged
+is lost, even if clients are still running. Both clusters must run Tidemark 0.5
+or later, and the command connects to both.
 
 The source first rejects new transactions, and then writes and offset commits.
 This cluster copies the rest and becomes writable, and the source follows it.

@@ -140,8 +140,9 @@ func newLostFoundExport(env command.Env) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use: "export ID",
-		Long: `Write one item to standard output, as raw batches or as JSON records. If a mirror
-discarded the item, the JSON has exactly the committed records that were lost.`,
+		Long: `Write one item to standard output, as raw batches or as JSON records. If a
+mirror discarded the item, the JSON has exactly the committed records that were
+lost.`,
 		Short:   "Write one item to standard output, as batches or JSON",
 		Example: `  tidemark lost-found export "$ID" --config server.properties -o json`,
 		Args:    flags.ExactArgs(1, "one id"),
