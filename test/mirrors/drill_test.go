@@ -158,7 +158,11 @@ func TestRevocationsSurviveFailbacks(t *testing.T) {
 	east.revoke("second")
 	wantACLs(west, "dr", reads("app"), reads("third"), fence)
 	west.rejects("denies WRITE", "switch", "dr", "--yes")
-	if out := west.mirrors("failover", "dr", "--yes"); !strings.Contains(out, "denies WRITE") || strings.Contains(out, "are writable") {
+	wildcard := entry(acl.Deny, "*", acl.Write, acl.Topic, "*")
+	west.grant(wildcard)
+	west.awaitACLs(reads("app"), reads("third"), fence, wildcard)
+	out := west.mirrors("failover", "dr", "--yes")
+	if strings.Count(out, "tidemark acls delete") != 2 || strings.Contains(out, "are writable") {
 		t.Errorf("the failover prints %q", out)
 	}
 
@@ -166,7 +170,7 @@ func TestRevocationsSurviveFailbacks(t *testing.T) {
 	cluster.DeleteTopic(t, west.addr, "orders")
 	east.revoke("third")
 	west.follow("anew", east, "orders", "--acls")
-	wantACLs(west, "anew", reads("app"), fence)
+	wantACLs(west, "anew", reads("app"), fence, wildcard)
 }
 
 // After a rehearsed failover, a failback on production waits, although the records have old timestamps.

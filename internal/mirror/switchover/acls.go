@@ -24,23 +24,27 @@ func CheckWritable(ctx context.Context, admin *ops.Admin, topics []string) error
 	filter := acl.Any
 	filter.Principal = new(acl.WildcardPrincipal)
 	all, _ := admin.ACLs(ctx, filter)
+	var commands []string
 	for _, a := range all {
-		for _, topic := range topics {
-			if mirror.DeniesAllWrites(a) && a.Host == acl.Wildcard && appliesTo(a, topic) {
-				return deniedError(a, topic)
-			}
+		fences := mirror.DeniesAllWrites(a) && a.Host == acl.Wildcard
+		if fences && slices.ContainsFunc(topics, func(topic string) bool { return appliesTo(a, topic) }) {
+			commands = append(commands, removalCommand(a))
 		}
 	}
-	return nil
+	if len(commands) == 0 {
+		return nil
+	}
+	slices.Sort(commands)
+	return fmt.Errorf("this cluster denies WRITE on mirrored topics to every principal; remove those ACLs with %s",
+		strings.Join(commands, "; "))
 }
 
-func deniedError(a acl.ACL, topic string) error {
-	resource := "--topic " + legible.ShellWord(a.Name)
+func removalCommand(a acl.ACL) string {
+	text := "tidemark acls delete --principal 'User:*' --host '*' --operation write --deny --topic " + legible.ShellWord(a.Name)
 	if a.Pattern == acl.Prefixed {
-		resource += " --prefix"
+		text += " --prefix"
 	}
-	return fmt.Errorf("an ACL of this cluster denies WRITE on topic %s to every principal; remove it with "+
-		"tidemark acls delete --principal 'User:*' --host '*' --operation write --deny %s", topic, resource)
+	return text
 }
 
 // compareGrants warns of the grants on the topics that only the standby has, because they come into force for production.
