@@ -65,3 +65,8 @@ func registrantOf(e *report.Errors) (id model.BrokerID, incarnation string) {
 func isRackAware(selectorClass string) bool { return strings.Contains(selectorClass, "Rack") }
 
 func (c Change) isOfBroker() bool { return strings.HasPrefix(c.Of, "broker ") }
+
+// isFormOf reports whether a config name is a setting, or a prefixed form such as advertised.X or listener.name.L.X.
+func isFormOf(name, setting string) bool {
+	return name == setting || strings.HasSuffix(name, "."+setting)
+}

@@ -18,6 +18,9 @@ import (
 // the node sent one, and otherwise recovers it from the text. The phrases are those of released binaries: do not update them
 // when a message is reworded, and add none. Give a new error a report.Cause where it occurs.
 //
+// During a rolling upgrade, a 0.4 node diagnoses newer nodes by the same phrases. Keep them in the messages for as long as
+// upgrades from 0.4 are supported.
+//
 // Current nodes also send only text for readiness checks, and for the error that a follower passes to its leader in a Fetch
 // request. Those are searched for errnoPhrases, which are the operating system's words.
 

@@ -100,7 +100,7 @@ func (s occurrence) mayFollow(c Change) bool { // flat switch
 		return s.Code.has(followsMoves) || failsOnTopic
 	case report.PartitionsAdded, report.TopicRemoved, report.TopicRecreated:
 		if s.Code.has(followsTopicChange) {
-			return c.Of == OfTopicNamed(s.About.Partition.Topic)
+			return s.failsOn(c) || c.Of == OfTopicNamed(s.About.Partition.Topic)
 		}
 		return s.failsOn(c) && (c.Kind != report.PartitionsAdded || s.Code == CodeClientErrors)
 	case report.FeatureChanged:
@@ -134,10 +134,8 @@ func (s occurrence) limitedBy(c Change) bool {
 
 // changed reports whether a restart changed a setting.
 func (c Change) changed(setting string) bool {
-	if setting == "listeners" && c.changed("advertised.listeners") { // other nodes see only the latter
-		return true
-	}
-	return c.Setting == setting || slices.Contains(c.settings, setting)
+	matches := func(name string) bool { return isFormOf(name, setting) }
+	return matches(c.Setting) || slices.ContainsFunc(c.settings, matches)
 }
 
 // describe has no config value, because not every principal may see those.

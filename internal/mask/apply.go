@@ -57,7 +57,10 @@ func (m *Mask) edit(v reflect.Value, field string, owner reflect.Value) { // fla
 	case reflect.Struct:
 		original := reflect.ValueOf(v.Interface())
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); f.IsExported() {
+			switch f := v.Type().Field(i); {
+			case f.Type.Name() == "Cause" && f.IsExported() && m.hidesMessage(original):
+				v.Field(i).SetZero() // it repeats values of the message, such as a record's timestamp
+			case f.IsExported():
 				m.edit(v.Field(i), f.Name, original)
 			}
 		}
@@ -123,6 +126,11 @@ func (m *Mask) text(s, field string, owner reflect.Value) string { // flat switc
 		return m.prose(s)
 	}
 	return s
+}
+
+func (m *Mask) hidesMessage(owner reflect.Value) bool {
+	message := stringField(owner, "Message")
+	return message != "" && m.text(message, "Message", owner) == ""
 }
 
 func stringField(owner reflect.Value, name string) string {

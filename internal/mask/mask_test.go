@@ -67,3 +67,16 @@ func TestHostOfAHiddenMemberIsMasked(t *testing.T) {
 		}
 	}
 }
+
+func TestCauseIsHiddenWithItsMessage(t *testing.T) {
+	img := metadata.Empty()
+	m := New(acl.Caller{Allows: func(_ acl.Operation, r acl.Resource, _ bool) bool { return r.Name == "mine" }},
+		img, maphash.MakeSeed())
+	cause := report.Cause{Kind: report.BadTimestamp, TimestampMs: 7}
+	for topic, want := range map[string]report.Cause{"mine": cause, "theirs": {}} {
+		got, _ := Apply(m, report.Errors{Request: "Produce", Resource: topic, Message: "timestamp 7 is outside", Cause: cause})
+		if got.Cause != want {
+			t.Errorf("%s: cause %+v, want %+v", topic, got.Cause, want)
+		}
+	}
+}
