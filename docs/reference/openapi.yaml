@@ -1396,6 +1396,10 @@ components:
       properties:
         cause:
           $ref: '#/components/schemas/explain.Cause'
+        gap:
+          anyOf:
+            - $ref: '#/components/schemas/explain.Offsets'
+            - type: "null"
         online:
           type: boolean
         partition:
@@ -1795,6 +1799,22 @@ components:
         originClusterId:
           type: string
       type: object
+    explain.MirrorSample:
+      properties:
+        at:
+          format: date-time
+          type: string
+        differs:
+          type: boolean
+        from:
+          type: integer
+        partition:
+          type: integer
+        to:
+          type: integer
+        topic:
+          type: string
+      type: object
     explain.MirrorShortfall:
       properties:
         here:
@@ -1870,6 +1890,12 @@ components:
             - "null"
         rounds:
           type: integer
+        samples:
+          items:
+            $ref: '#/components/schemas/explain.MirrorSample'
+          type:
+            - array
+            - "null"
         skippedConfigs:
           items:
             type: string
@@ -2325,6 +2351,8 @@ components:
           type: string
         kind:
           type: string
+        lossCause:
+          type: string
         offset:
           type: integer
         partition:
@@ -2333,6 +2361,13 @@ components:
           type: integer
         topic:
           type: string
+      type: object
+    explain.Offsets:
+      properties:
+        from:
+          type: integer
+        to:
+          type: integer
       type: object
     explain.OpenTxn:
       properties:
@@ -2802,6 +2837,9 @@ components:
       type: object
     explain.Tier:
       properties:
+        auditedAt:
+          format: date-time
+          type: string
         diverged:
           items:
             $ref: '#/components/schemas/explain.TierDiverged'
@@ -4056,6 +4094,27 @@ components:
             - array
             - "null"
       type: object
+    status.CopyLog:
+      properties:
+        auditedAt:
+          format: date-time
+          type: string
+        defect:
+          type: string
+        highWatermark:
+          type: integer
+        localStart:
+          type: integer
+        logEnd:
+          type: integer
+        logStart:
+          type: integer
+        scrubbedAt:
+          format: date-time
+          type: string
+        start:
+          $ref: '#/components/schemas/status.StartCause'
+      type: object
     status.Diagnosis:
       properties:
         advertised:
@@ -4146,6 +4205,18 @@ components:
           type: integer
         totalBytes:
           type: integer
+      type: object
+    status.Durability:
+      properties:
+        at:
+          format: date-time
+          type: string
+        topics:
+          items:
+            $ref: '#/components/schemas/status.TopicDurability'
+          type:
+            - array
+            - "null"
       type: object
     status.Event:
       properties:
@@ -4375,6 +4446,18 @@ components:
             - array
             - "null"
       type: object
+    status.Loss:
+      properties:
+        at:
+          format: date-time
+          type: string
+        cause:
+          type: string
+        offsets:
+          $ref: '#/components/schemas/explain.Offsets'
+        partition:
+          type: integer
+      type: object
     status.Node:
       properties:
         brokerState:
@@ -4594,6 +4677,23 @@ components:
             - $ref: '#/components/schemas/peer.PartitionUse'
             - type: "null"
       type: object
+    status.PartitionDurability:
+      properties:
+        copies:
+          items:
+            $ref: '#/components/schemas/status.ReplicaCopy'
+          type:
+            - array
+            - "null"
+        leader:
+          type: integer
+        partition:
+          type: integer
+        remoteOnly:
+          anyOf:
+            - $ref: '#/components/schemas/explain.Offsets'
+            - type: "null"
+      type: object
     status.PreviousOffset:
       properties:
         group:
@@ -4633,6 +4733,19 @@ components:
           type:
             - array
             - "null"
+      type: object
+    status.ReplicaCopy:
+      properties:
+        broker:
+          type: integer
+        inSync:
+          type: boolean
+        log:
+          anyOf:
+            - $ref: '#/components/schemas/status.CopyLog'
+            - type: "null"
+        rack:
+          type: string
       type: object
     status.ReplicaLog:
       properties:
@@ -4684,6 +4797,18 @@ components:
             - array
             - "null"
         sentence:
+          type: string
+      type: object
+    status.StartCause:
+      properties:
+        at:
+          format: date-time
+          type: string
+        cause:
+          type: string
+        permitted:
+          type: integer
+        setting:
           type: string
       type: object
     status.State:
@@ -4809,6 +4934,55 @@ components:
         text:
           type: string
         where:
+          type: string
+      type: object
+    status.TopicDurability:
+      properties:
+        copies:
+          type: integer
+        losses:
+          items:
+            $ref: '#/components/schemas/status.Loss'
+          type:
+            - array
+            - "null"
+        minIsr:
+          type: integer
+        minRacks:
+          type: integer
+        mirrorSample:
+          anyOf:
+            - $ref: '#/components/schemas/explain.MirrorSample'
+            - type: "null"
+        mirrored:
+          type: boolean
+        partitions:
+          items:
+            $ref: '#/components/schemas/status.PartitionDurability'
+          type:
+            - array
+            - "null"
+        problems:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        racks:
+          type: integer
+        remoteOnly:
+          type: integer
+        scrubbedAt:
+          format: date-time
+          type: string
+        storeAuditedAt:
+          format: date-time
+          type: string
+        tiered:
+          type: boolean
+        tolerance:
+          $ref: '#/components/schemas/forecast.Tolerance'
+        topic:
           type: string
       type: object
     status.TopicLag:
@@ -6259,6 +6433,25 @@ paths:
       summary: List SCRAM credentials
       tags:
         - console
+  /v1/durability:
+    get:
+      parameters:
+        - in: query
+          name: topic
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/status.Durability'
+          description: Success
+        default:
+          description: An error
+      summary: Show the copies, verification and known losses of topics
+      tags:
+        - admin
   /v1/events:
     get:
       parameters: []

@@ -20,6 +20,7 @@ type Forecaster interface {
 	MayStop(ctx context.Context, brokers []model.BrokerID, unavoidable bool) (forecast.Verdict, error)
 	// WhatIf predicts the effect of losing brokers, racks or disks on partitions.
 	WhatIf(ctx context.Context, without []string, topic string) (forecast.Report, error)
+	Durability(ctx context.Context, topic string) (status.Durability, error)
 	Reach(brokers, heard []model.BrokerID) probe.Reach // which brokers this node cannot reach
 	ID() model.BrokerID
 }

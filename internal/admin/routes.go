@@ -55,6 +55,7 @@ func (h *Handler) routes() []Route {
 		{"/v1/mirrors", acl.Describe, reportCost, cluster, h.mirrors},
 		{"/v1/timeline", acl.Describe, journalCost, cluster, timelineHandler(Source.Timeline)},
 		{"/v1/what-if", acl.Describe, listingCost, cluster, whatIf},
+		{"/v1/durability", acl.Describe, listingCost, cluster, durability},
 		{"/v1/can-stop", acl.Describe, listingCost, cluster, canStop},
 		{"/v1/events", acl.Describe, smallCost, local, asJSON(Source.Events)},
 		{"/v1/node", acl.Describe, reportCost, local, asJSON(Source.Node)},
@@ -81,6 +82,7 @@ func (h *Handler) routes() []Route {
 		{status.PeerSamplesPath, acl.ClusterAction, smallCost, local, h.peerSamples},
 		{status.PeerCopyPath, acl.ClusterAction, smallCost, local, h.peerCopy},
 		{status.PeerUsagePath, acl.ClusterAction, reportCost, local, h.peerUsage},
+		{status.PeerCopyLogsPath, acl.ClusterAction, reportCost, local, h.peerCopyLogs},
 		{status.PeerLagPath, acl.ClusterAction, smallCost, local, h.peerLag},
 		{status.PeerReplicaPath, acl.ClusterAction, smallCost, local, h.peerReplica},
 	}

@@ -85,6 +85,9 @@ func (b *Broker) Apply(img *metadata.Image, d *metadata.Delta) {
 		if timers || b.apply.current != self || slices.ContainsFunc(changes, awaitsRebuild) {
 			b.dropRemoteRanges(img)
 		}
+		if b.apply.current != self {
+			b.repairs.wake() // for logs that were opened with a gap
+		}
 		b.apply.current = self
 		b.mirrorsChanged(img, d)
 	} else {
@@ -245,7 +248,6 @@ func (b *Broker) split(changes []change, img *metadata.Image) (elected, follower
 			if leads, epoch := h.P.Leads(); leads && epoch == c.new.LeaderEpoch {
 				leaders = append(leaders, c)
 			} else {
-				h.BecomingLeader()
 				elected = append(elected, c)
 			}
 		}

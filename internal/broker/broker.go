@@ -62,6 +62,8 @@ type Coordinators interface {
 type (
 	Dir    = logdir.Location
 	LogDir = logdir.Status
+	// Replica is an element of Broker.Replicas.
+	Replica = logdir.Replica
 	// FailedReplica is an element of LogDir.Failed.
 	FailedReplica = logdir.FailedReplica
 )

@@ -174,6 +174,9 @@ func (b *Broker) Cleaning() (compactions int64, uncleanable []model.TopicPartiti
 	return b.disks.Cleaning()
 }
 
+// Replicas lists the hosted replicas by topic and partition. The caller must not change the slice.
+func (b *Broker) Replicas() []*Replica { return b.disks.Replicas() }
+
 // Scrubbed is how many bytes of segments were read and compared with their
 // checksums, how many runs of damaged batches were found, and in how many replicas
 // damage is not healed yet.

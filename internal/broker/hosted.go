@@ -20,6 +20,7 @@ type hosted struct {
 	// damage, refetching from the cut until nothing is missing.
 	reportedDamaged, refetching atomic.Bool
 	told                        string // why the damage isn't mended yet, to tell each reason once; belongs to repairs
+	gap                         gapRepair
 	// leads is the leader epoch in which the coordinators were told that this
 	// replica leads, NoLeaderEpoch if they were not. Guarded by apply.
 	leads model.LeaderEpoch

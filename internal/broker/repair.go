@@ -53,9 +53,10 @@ func (r *repairs) look() {
 const retryEvery = time.Second
 
 func (r *repairs) run() {
+	gaps := false
 	for {
 		var retry <-chan time.Time
-		if len(r.b.disks.Damaged()) > 0 {
+		if gaps || len(r.b.disks.Damaged()) > 0 {
 			retry = time.After(retryEvery)
 		}
 		select {
@@ -67,6 +68,7 @@ func (r *repairs) run() {
 		for _, d := range r.b.disks.Damaged() {
 			r.repair(d)
 		}
+		gaps = r.repairGaps()
 	}
 }
 
@@ -138,7 +140,7 @@ func (r *repairs) healed(h *hosted) {
 func (r *repairs) refetch(h *hosted, mp *metadata.Partition, img *metadata.Image) {
 	b, tp := r.b, h.P.TP()
 	base := h.DamagedFrom()
-	r.tell(h, mp, "refetching", fmt.Sprintf("starting at offset %d", max(base, h.P.LocalStart())))
+	r.tell(h, mp, "refetching", fmt.Sprintf("starting at offset %d", max(base, h.P.LastAdvance().Permitted)))
 	b.cfg.Fetchers.Remove([]model.TopicPartition{tp}) // invariant 3
 	h.refetching.Store(true)
 	h.SetMissing(h.P.HighWatermark()) // on disk before the cut // invariant 5

@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/partition"
 )
 
 // Tiering is disabled in three phases.
@@ -33,7 +34,8 @@ func (b *Broker) beginDisabling(prev, img *metadata.Image) {
 			if leads, epoch := h.P.Leads(); !ok || !leads || epoch != before.LeaderEpoch {
 				continue
 			}
-			_ = h.P.AdvanceLogStart(before.LeaderEpoch, h.P.LocalStart()) // a failure keeps the records; the replica reports its disk
+			// A failure keeps the records, and the replica reports its disk.
+			_ = h.P.AdvanceLogStartFor(partition.CauseTieringDisabled, before.LeaderEpoch, h.P.LocalStart())
 		}
 	}
 }
@@ -41,7 +43,8 @@ func (b *Broker) beginDisabling(prev, img *metadata.Image) {
 // lacksUntieredRange reports whether a replica that cannot be elected has a remote range although its topic is not tiered.
 func (b *Broker) lacksUntieredRange(h *hosted, mp *metadata.Partition, img *metadata.Image) bool {
 	electable := slices.Contains(mp.ISR, b.cfg.Self) || slices.Contains(mp.ELR, b.cfg.Self)
-	return !electable && h.P.Log().HasRemoteRange() && !img.IsTiered(h.P.TP().Topic)
+	_, removed := h.P.Log().RemovedWhileClosed() // such segments only look like a remote range; see startgap.go
+	return !electable && removed == 0 && h.P.Log().HasRemoteRange() && !img.IsTiered(h.P.TP().Topic)
 }
 
 func awaitsRebuild(c change) bool { return c.h != nil && c.h.untiered }

@@ -49,6 +49,7 @@ func TestDenied(t *testing.T) {
 		{"produce orders", "write --topic orders", 1},
 		{"explain", "describe --cluster", 1},
 		{"can-stop 1", "describe --cluster", 2},
+		{"durability", "describe --cluster", 1},
 		{"what-if", "describe --cluster", 2},
 		{"racks", "describe --cluster", 1},
 		{"events", "describe --cluster", 1},

@@ -125,6 +125,7 @@ func addCommands(root *cobra.Command, env command.Env) {
 		elect.New(env),
 		diagnose.NewCanStop(env),
 		diagnose.NewWhatIf(env),
+		diagnose.NewDurability(env),
 	)
 	addGroup(root, "Security Commands:",
 		acls.New(env),

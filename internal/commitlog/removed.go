@@ -7,8 +7,10 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"tidemark/internal/model"
+	"tidemark/internal/vfs"
 )
 
 // CheckNotRemoved fails the log if another program has removed its active segment. Appends would
@@ -76,14 +78,63 @@ func (l *Log) closedRemoved() (upTo model.Offset) {
 // epochs follow the log start offset, and a clean shutdown saves both.
 func (ld *loader) findRemovedStart(saved []EpochEntry, start model.Offset) {
 	// In a tiered log, the remote log manager reports the offsets that neither tier has.
-	if !ld.o.Clean || len(saved) == 0 || ld.o.Config.Tier.Enabled || len(ld.startEpochs) > 0 {
+	if ld.o.Config.Tier.Enabled || len(ld.startEpochs) > 0 {
 		return
 	}
-	from := max(saved[0].Start, ld.o.LogStart)
+	from := start
+	if ld.o.Clean && len(saved) > 0 {
+		from = max(saved[0].Start, ld.o.LogStart)
+	}
+	from = ld.markedBefore(min(from, start))
 	// A follower replaces its empty first segment if the index cannot express the first offset that compaction has left.
 	if from < start && !(ld.o.Config.Compact && start-from > math.MaxInt32/2) {
 		ld.removedFrom, ld.removedTo = from, start
 	}
+}
+
+// An empty file named removedFormat keeps the result of RemovedWhileClosed over further restarts. It counts only while the
+// log starts at its second offset, so a release that ignores it can delete records meanwhile.
+const (
+	removedPrefix = "tidemark.removed-"
+	removedFormat = removedPrefix + "%d-%d"
+)
+
+// markedBefore returns the start of the marked range that ends at off, or off.
+func (ld *loader) markedBefore(off model.Offset) model.Offset {
+	for name := range ld.files.names() {
+		if !strings.HasPrefix(name, removedPrefix) {
+			continue
+		}
+		var from, to model.Offset
+		if _, err := fmt.Sscanf(name, removedFormat, &from, &to); err == nil && to == off && 0 <= from && from < to {
+			return from
+		}
+	}
+	return off
+}
+
+// MarkRemoved makes the next Open report the offsets [from, to) as removed. An empty range deletes the mark.
+func (l *Log) MarkRemoved(from, to model.Offset) error {
+	l.flushMu.Lock() // keeps the directory in place
+	defer l.flushMu.Unlock()
+	names, err := l.fs.Names(l.Dir())
+	if err != nil {
+		return err
+	}
+	mark := fmt.Sprintf(removedFormat, from, to)
+	if from < to && !slices.Contains(names, mark) {
+		if err := vfs.WriteFileAtomic(l.fs, l.file(mark), nil); err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		if strings.HasPrefix(name, removedPrefix) && name != mark {
+			if err := removeIfThere(l.fs, l.file(name)); err != nil {
+				return err
+			}
+		}
+	}
+	return l.fs.SyncDir(l.Dir())
 }
 
 // RemovedWhileClosed returns the offsets below the log start that another program had removed when the

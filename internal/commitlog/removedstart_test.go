@@ -33,3 +33,17 @@ func TestRemovedWhileClosed(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedMarkCountsOnlyAtItsOffset(t *testing.T) {
+	for _, tt := range []struct{ from, to, want model.Offset }{{0, 10, 10}, {0, 5, 0}, {10, 10, 0}, {-3, 10, 0}} {
+		o := memOptions(newMem(t))
+		o.LogStart = 10
+		l := open(t, o)
+		must(t, l.MarkRemoved(1, 10))
+		must(t, l.MarkRemoved(tt.from, tt.to))
+		must(t, l.Close(false))
+		if from, to := open(t, o).RemovedWhileClosed(); from != 0 || to != tt.want {
+			t.Errorf("%+v: offsets %d to %d are reported as removed", tt, from, to)
+		}
+	}
+}

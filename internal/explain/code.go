@@ -117,6 +117,7 @@ const (
 	CodeMirrorPromotion        Code = "MIRROR_PROMOTION_WAITING"
 	CodeMirrorFenced           Code = "MIRROR_SOURCE_FENCED"
 	CodeMirrorSync             Code = "MIRROR_SYNC_FAILING"
+	CodeMirrorDiffers          Code = "MIRROR_DIFFERS"
 	CodeMirrorStale            Code = "MIRROR_TOMBSTONES_MISSED"
 	CodeMirrorGap              Code = "MIRROR_RECORDS_MISSED"
 	CodeMirrorLateWrites       Code = "MIRROR_LATE_WRITES"

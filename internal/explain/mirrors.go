@@ -124,6 +124,7 @@ func checkMirrors(q *inquiry) {
 		if n.Mirrors == nil {
 			continue
 		}
+		q.checkMirrorSamples(n)
 		for _, s := range n.Mirrors.Partitions {
 			if !q.mirrorInScope(n.ID, s.Topic, s.Partition) {
 				continue

@@ -81,13 +81,7 @@ func checkFailedReplicas(q *inquiry) {
 				}))
 		}
 		if failed, example := q.failedReplicas(n, true); example != nil {
-			q.add(draft{Code: CodeSegmentsRemoved, Severity: Warning, Culprit: brokerCulprit(n.ID),
-				Sentence: fmt.Sprintf("Segment files were removed from %s on broker %s (%s)",
-					count(len(failed), "replica", "replicas"), q.brokerLabel(n.ID), describeFailed(example)),
-				Advice: "To keep these records, stop the broker and remove the replica's whole directory if another replica has them. " +
-					"Restoring the files helps only if the broker has not restarted since their removal. " +
-					"Otherwise all replicas delete them once this broker has restarted and leads. " +
-					"To give them up, delete the records below that offset."}, nil)
+			q.add(q.removedSegments(n, failed, example), nil)
 		}
 	}
 }

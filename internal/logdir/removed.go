@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"path"
 
-	"tidemark/internal/journal"
 	"tidemark/internal/model"
+	"tidemark/internal/partition"
 )
 
 // An open file accepts writes after another program has removed it, so no operation fails until the
@@ -56,6 +56,8 @@ func (d *Dir) checkRemoved(round int) {
 			r.fail(err)
 		} else if itsTurn {
 			r.checkClosedSegments()
+			r.checkLogStart()
+			r.auditedMs.Store(d.ds.cfg.Now().UnixMilli())
 		}
 	}
 }
@@ -68,21 +70,21 @@ func (r *Replica) checkClosedSegments() {
 	}
 }
 
-// removedWhileStopped returns the offsets that only other replicas can still have; to is 0 if there are none.
-func (r *Replica) removedWhileStopped() (from, to model.Offset) {
-	if r.led.Load() {
-		return 0, 0
+// checkLogStart has a replica repaired whose log starts beyond the permitted offset.
+func (r *Replica) checkLogStart() {
+	if _, found := r.P.AuditStart(); found {
+		r.Dir().ds.cfg.Damaged()
 	}
-	return r.P.Log().RemovedWhileClosed()
 }
 
-// BecomingLeader reports the records that were removed from this replica while the broker was stopped.
-// The followers adopt its log start offset, so the records are lost everywhere.
-func (r *Replica) BecomingLeader() {
-	if from, to := r.removedWhileStopped(); to > 0 {
-		r.Dir().ds.cfg.Events.Emit(journal.Loss(r.P.TP(), from, to, "segments-removed"))
-	}
-	r.led.Store(true)
+// HasSpaceFor reports whether the directory can take twice the estimated size of a gap, with a margin.
+// Segments are often removed to rescue a full disk.
+func (r *Replica) HasSpaceFor(gap partition.StartGap) bool {
+	free, total, known := r.Dir().measure()
+	log := r.P.Log()
+	perOffset := float64(log.Size()) / float64(max(log.End()-gap.To, 1))
+	needed := 2*perOffset*float64(gap.To-gap.From) + float64(min(total/10, 1<<30))
+	return known && !r.Dir().space.isFull(free, total) && float64(free) >= needed
 }
 
 // failRemoved takes a replica offline whose files are missing. The disk is healthy, so the other

@@ -36,7 +36,8 @@ type Replica struct {
 	checkedEnd atomic.Int64
 	// removedUpTo is what checkClosedSegments found last time.
 	removedUpTo atomic.Int64
-	led         atomic.Bool // since it was opened
+	// auditedMs and scrubbedMs are the times in Verification, or 0.
+	auditedMs, scrubbedMs atomic.Int64
 	// checkpointed is what checkpointHighWatermarks found last time.
 	checkpointed atomic.Int64
 	// recorded is the recovery point that was written down last, plus one; 0 before the first.
@@ -178,7 +179,7 @@ func (d *Dir) openReplica(o partition.Options) (*Replica, error) {
 	if p.LogEnd() < promised { // a power loss: the records were committed before they were synced here
 		r.missing.Store(int64(promised)) // invariant 3
 	}
-	if from, to := r.removedWhileStopped(); to > 0 {
+	if from, to := p.Log().RemovedWhileClosed(); to > 0 {
 		ds.cfg.Log.Error("segment files were removed while the broker was stopped", "partition", tp.String(), "dir", d.Path,
 			"fromOffset", from, "belowOffset", to)
 	}

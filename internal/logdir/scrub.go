@@ -58,6 +58,7 @@ func (r *Replica) scrub(rate int64) bool {
 			return false
 		}
 		if res.Done && res.Damage == nil {
+			r.scrubbedMs.Store(ds.cfg.Now().UnixMilli())
 			return true
 		}
 	}

@@ -28,6 +28,8 @@ type FailedReplica struct {
 	TP     model.TopicPartition
 	Err    error
 	Online bool // it only lacks closed segments
+	// Gap is set if the log starts beyond the permitted offset, and the replica leads or its leader has the records.
+	Gap *partition.StartGap
 }
 
 // Status lists the configured directories in order. It asks the file systems
@@ -70,11 +72,18 @@ func (ds *Dirs) status(measure func(*Dir) (free, total uint64, known bool)) []St
 			out[i].Replicas = make([]*partition.Partition, 0, many[i])
 		}
 		out[i].Replicas = append(out[i].Replicas, r.P)
-		_, removed := r.removedWhileStopped()
+		gap, _ := r.P.StartGap()
+		if gap.Shared { // the leader reports it
+			gap = partition.StartGap{}
+		}
 		if err := r.failure.Load(); err != nil && out[i].Err == nil {
 			out[i].Failed = append(out[i].Failed, FailedReplica{TP: r.P.TP(), Err: *err})
-		} else if upTo := max(r.removedUpTo.Load(), int64(removed)); upTo > 0 && out[i].Err == nil {
-			out[i].Failed = append(out[i].Failed, FailedReplica{r.P.TP(), fmt.Errorf("below offset %d", upTo), true})
+		} else if upTo := max(r.removedUpTo.Load(), int64(gap.To)); upTo > 0 && out[i].Err == nil {
+			f := FailedReplica{TP: r.P.TP(), Err: fmt.Errorf("below offset %d", upTo), Online: true}
+			if gap.Leads || gap.Repairable {
+				f.Gap, f.Err = new(gap), fmt.Errorf("the log starts at offset %d, but only %d is permitted", gap.To, gap.From)
+			}
+			out[i].Failed = append(out[i].Failed, f)
 		}
 	}
 	return out

@@ -46,6 +46,7 @@ func (p *Partition) StartFromRemote(epoch model.LeaderEpoch, leaderStart model.O
 		return p.remoteError(errors.New("tiered storage is being disabled; wait until the leader has copied its records back, " +
 			"or cancel with remote.storage.enable=true"))
 	}
+	defer p.recordMove(CauseTieredStart, p.log.LogStart())
 	if err := p.log.StartFromRemote(leaderStart, s); err != nil {
 		return p.writeFailed(err)
 	}
@@ -91,7 +92,12 @@ func (p *Partition) RestoreEpochs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := p.log.RestoreEpochs(lineage, s.Epochs); err != nil {
+	p.appendMu.Lock()
+	before := p.log.LogStart()
+	err = p.log.RestoreEpochs(lineage, s.Epochs)
+	p.recordMove(CauseTieredStart, before)
+	p.appendMu.Unlock()
+	if err != nil {
 		return err
 	}
 	p.logger.Info("restored the leader epochs from tiered storage", "partition", p.tp.String())

@@ -35,7 +35,7 @@ func (p *Partition) Refetch(epoch model.LeaderEpoch, base model.Offset) error {
 	if base > p.log.Start() {
 		return p.truncate(base, replica.ReasonDamaged)
 	}
-	return p.truncateFully(p.log.LogStart(), replica.ReasonDamaged)
+	return p.truncateFully(p.LastAdvance().Permitted, replica.ReasonDamaged)
 }
 
 // removing tells the keeper, if there is something to remove.

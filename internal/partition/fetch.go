@@ -185,6 +185,9 @@ func (p *Partition) admitFetch(f *Fetch, res *Fetched) (limit model.Offset, err 
 	res.HW, res.LSO = p.HighWatermark(), p.LastStable()
 	if f.Replica >= 0 {
 		res.Compaction = p.leaderCompactionLocked(lead.core)
+		if p.mu.start.hasGap() {
+			res.LogStart = p.startForFollowerLocked(lead.core, f)
+		}
 	}
 	switch {
 	case f.Replica >= 0 && p.throttledLocked(lead.core, f) && !res.Diverging:

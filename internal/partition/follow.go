@@ -101,7 +101,7 @@ func (p *Partition) AppendAsFollower(r Replicated) error {
 		return p.startRebuild(r.LogStart)
 	}
 	if hw := p.HighWatermark(); r.LogStart > p.log.LogStart() && hw > p.log.LogStart() {
-		if err := p.log.AdvanceStart(min(r.LogStart, hw)); err != nil {
+		if err := p.advanceStart(CauseLeader, min(r.LogStart, hw)); err != nil {
 			return p.writeFailed(err)
 		}
 		p.logStartMoved()
@@ -234,6 +234,9 @@ func (p *Partition) publishReplicated(batches []byte, info commitlog.AppendInfo,
 		return fmt.Errorf("%s: %w", p.tp, ErrStorage)
 	}
 	p.mu.leo = p.log.End()
+	if p.mu.start.hasGap() {
+		p.mu.start.leaderStart, p.mu.start.leaderEpoch = r.LogStart, r.Epoch
+	}
 	f.core.Appended(p.mu.leo)
 	p.flushLocked(info)
 	eff := f.core.Replicated(r.LeaderHW, p.log.Start(), p.now())

@@ -264,7 +264,7 @@ func (p *Partition) AdvanceMirrorStart(epoch model.LeaderEpoch, off model.Offset
 	if err := p.leadsMirror(epoch, true); err != nil {
 		return err
 	}
-	if err := p.log.AdvanceStart(min(off, p.HighWatermark())); err != nil {
+	if err := p.advanceStart(CauseMirror, min(off, p.HighWatermark())); err != nil {
 		return p.writeFailed(err)
 	}
 	p.logStartMoved()

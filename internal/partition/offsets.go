@@ -188,10 +188,8 @@ func (p *Partition) DeleteRecords(before model.Offset) (Deleted, error) {
 	if before < 0 || before > hw {
 		return Deleted{}, fmt.Errorf("%s: delete before %d, high watermark is %d: %w", p.tp, before, hw, ErrOffsetOutOfRange)
 	}
-	if before > p.log.LogStart() {
-		if err := p.log.AdvanceStart(before); err != nil {
-			return Deleted{}, p.writeFailed(err)
-		}
+	if err := p.advanceStart(CauseDeleteRecords, before); err != nil {
+		return Deleted{}, p.writeFailed(err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

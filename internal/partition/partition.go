@@ -183,6 +183,7 @@ type Partition struct {
 		producers  *producer.Table
 		charge     producerCharge
 		pending    pending
+		start      startAccount
 		pe         model.PartitionEpoch      // of the last metadata, in any role
 		waited     time.Time                 // when AckTimedOut spoke last
 		repeats    map[model.BrokerID]repeat // of the followers of a leader
@@ -250,6 +251,7 @@ func Open(o Options) (*Partition, error) {
 	p.mu.producers = table
 	p.beginCountingProducers(o.Producers)
 	p.mu.leo = p.log.End()
+	p.openStartAccount()
 	// A crash can take records that the checkpoint knows of, and retention can outrun it.
 	hw := max(p.log.Start(), min(o.HighWatermark, p.mu.leo))
 	p.hw.Store(int64(hw))

@@ -25,6 +25,7 @@ func (p *Partition) ApplyRetention(now time.Time) (deleted int, err error) {
 	p.log.PrepareRetention(now, prepared)
 	p.appendMu.Lock()
 	defer p.appendMu.Unlock()
+	defer p.recordMove(CauseRetention, p.log.LogStart())
 	active := p.log.StableBase(p.log.End())
 	deleted, err = p.log.ApplyRetention(now, min(prepared, p.HighWatermark())) // a truncation can lower it
 	if err != nil {

@@ -116,8 +116,13 @@ func (p *Partition) leadsTier(epoch model.LeaderEpoch) error {
 // SuspectCorruption has the segment that contains off verified and, if necessary, repaired.
 func (p *Partition) SuspectCorruption(off model.Offset) { p.suspect(off, SuspectRead) }
 
-// AdvanceLogStart raises a leader's log start offset, at most to the high watermark.
+// AdvanceLogStart raises a leader's log start offset for remote retention, at most to the high watermark.
 func (p *Partition) AdvanceLogStart(epoch model.LeaderEpoch, off model.Offset) error {
+	return p.AdvanceLogStartFor(CauseRetention, epoch, off)
+}
+
+// AdvanceLogStartFor is AdvanceLogStart with another cause.
+func (p *Partition) AdvanceLogStartFor(cause StartCause, epoch model.LeaderEpoch, off model.Offset) error {
 	defer p.performNow()
 	p.appendMu.Lock()
 	defer p.appendMu.Unlock()
@@ -127,7 +132,7 @@ func (p *Partition) AdvanceLogStart(epoch model.LeaderEpoch, off model.Offset) e
 	if hw := p.HighWatermark(); off > hw {
 		return fmt.Errorf("%s: log start offset %d, high watermark is %d: %w", p.tp, off, hw, ErrOffsetOutOfRange)
 	}
-	if err := p.log.AdvanceStart(off); err != nil {
+	if err := p.advanceStart(cause, off); err != nil {
 		return p.writeFailed(err)
 	}
 	p.logStartMoved()
@@ -142,8 +147,14 @@ func (p *Partition) DropRemoteRange() error {
 	}
 	p.appendMu.Lock()
 	defer p.appendMu.Unlock()
-	p.logger.Warn("tiered storage is disabled; this replica loses the offsets that it had only in the store",
-		"partition", p.tp.String(), "from", int64(p.log.LogStart()), "to", int64(p.log.Start()-1))
+	permitted := p.log.Start()
+	if _, removed := p.log.RemovedWhileClosed(); removed > 0 && p.tiering.Load() == nil {
+		permitted = model.NoOffset // the topic was not tiered: removed segments only looked like a remote range
+	} else {
+		p.logger.Warn("tiered storage is disabled; this replica loses the offsets that it had only in the store",
+			"partition", p.tp.String(), "from", int64(p.log.LogStart()), "to", int64(p.log.Start()-1))
+	}
+	defer p.recordStart(CauseTieringDisabled, permitted)
 	if err := p.log.DropRemoteRange(); err != nil {
 		return p.writeFailed(err)
 	}

@@ -66,6 +66,7 @@ func (p *Partition) truncate(off model.Offset, why replica.Reason) error {
 			return err
 		}
 	}
+	defer p.recordMove(restartCause(why), p.log.LogStart())
 	info, err := p.log.TruncateTo(off)
 	if err != nil {
 		return p.writeFailed(err)
@@ -137,6 +138,7 @@ func (p *Partition) truncateFully(off model.Offset, why replica.Reason) error {
 	if why == replica.ReasonDamaged { // else the leader has deleted it all
 		p.removing(p.log.Start(), why)
 	}
+	defer p.recordMove(restartCause(why), p.log.LogStart())
 	restart := p.log.TruncateFullyAndStartAt
 	if why == replica.ReasonMissedTombstones {
 		restart = p.log.SetAsideAndStartAt

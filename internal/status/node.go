@@ -100,9 +100,12 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 			Free: d.Free, Total: d.Total, Disk: d.Disk, Shortage: d.shortage, LogBytes: new(d.logBytes()),
 			Strays: d.Strays, StrayBytes: d.StrayBytes, StraysDisplaced: d.StraysDisplaced})
 		for _, r := range d.failed[:min(len(d.failed), report.MaxBehind)] {
-			out.FailedReplicas = append(out.FailedReplicas,
-				report.FailedReplica{Topic: r.TP.Topic, Partition: r.TP.Partition, Reason: r.Err.Error(), Online: r.Online,
-					Cause: report.FileCause(r.Err)})
+			f := report.FailedReplica{Topic: r.TP.Topic, Partition: r.TP.Partition, Reason: r.Err.Error(), Online: r.Online,
+				Cause: report.FileCause(r.Err)}
+			if r.Gap != nil {
+				f.Gap = &report.Offsets{From: r.Gap.From, To: r.Gap.To}
+			}
+			out.FailedReplicas = append(out.FailedReplicas, f)
 		}
 		if last := &out.Dirs[len(out.Dirs)-1]; last.Full {
 			last.FullSince = full[d.Path]
@@ -236,6 +239,7 @@ func (c *Collector) nodeEvents(img *metadata.Image, now time.Time) (out []report
 		switch {
 		case e.Kind == journal.RecordsLost:
 			reported.Offset, reported.Records = e.Offset, int64(e.HighWatermark-e.Offset)
+			reported.LossCause = e.Reason
 		case e.Kind == journal.Registered:
 			reported.Kind = report.OlderDirectories
 		case recreated:

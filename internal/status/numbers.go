@@ -29,6 +29,7 @@ type Counts struct {
 	MetadataErrors                           uint64
 	ScrubbedBytes, DamagedRuns               int64 // read and compared with checksums; runs of bad batches found
 	DamagedReplicas                          int   // not healed yet
+	Copies                                   CopyCounts
 }
 
 // Numbers are everything that one node can say in numbers at one moment. What

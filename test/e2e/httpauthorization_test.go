@@ -64,6 +64,9 @@ func wantCommands(t *testing.T, connection ...string) {
 	if out, err := run("partitions"); err != nil || !strings.Contains(out, "orders") || strings.Contains(out, "private") {
 		t.Errorf("partitions: %v\n%s", err, out)
 	}
+	if out, err := run("durability"); !strings.Contains(out, "orders") || strings.Contains(out, "private") {
+		t.Errorf("durability: %v\n%s", err, out)
+	}
 	if out, err := run("what-if --without broker=1"); !strings.Contains(out, "orders") || strings.Contains(out, "private") {
 		t.Errorf("what-if: %v\n%s", err, out)
 	}

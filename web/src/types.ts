@@ -174,6 +174,37 @@ export interface BrokerDetail {
   dirs: Dir[] | null;
 }
 
+export interface ReplicaCopy {
+  broker: number;
+  rack?: string;
+  inSync: boolean;
+  log: {
+    logStart: number;
+    localStart: number;
+    logEnd: number;
+    start: { cause: string; setting?: string };
+    auditedAt?: string;
+    scrubbedAt?: string;
+  } | null;
+}
+
+export interface TopicDurability {
+  topic: string;
+  copies: number;
+  racks: number;
+  minIsr: number;
+  minRacks: number;
+  tolerance: { disks: number };
+  remoteOnly: number;
+  storeAuditedAt?: string;
+  tiered?: boolean;
+  mirrored?: boolean;
+  mirrorSample?: { at: string };
+  problems: string[];
+  losses: { partition: number; offsets?: { from: number; to: number }; cause: string }[];
+  partitions: { partition: number; leader: number; copies: ReplicaCopy[] }[];
+}
+
 export interface WhatIf {
   outcomes: {
     newLeaders: number;

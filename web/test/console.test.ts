@@ -35,6 +35,7 @@ const views: [string, ...(string | RegExp)[]][] = [
   ["topics/orders", "Replication factor 3", "Caught up"],
   ["topics/orders/partitions/0", "ISR: 3 of 3", "In ISR", "Leader and ISR timeline"],
   ["topics/orders/records", '"order":599'],
+  ["topics/orders/durability", "Complete copies", "Spare disks"],
   ["topics/orders/configs", "retention.ms", "Topic override", "3 days"],
   ["groups", "billing"],
   ["groups/billing", "No active members", "570", "Age of the oldest unread record"],

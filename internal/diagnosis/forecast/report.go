@@ -41,7 +41,7 @@ func (c *Cluster) WhatIf(without []string, topic string) (Report, error) {
 		r.Outcomes = append(r.Outcomes, c.withStopped(c.inMaintenance(l.Brokers)).Without(l))
 	}
 	reserved := c.inMaintenance(nil)
-	r.Topics, r.Elections, r.Unknown = c.withStopped(reserved).Tolerances(), c.Elections(), c.unknown()
+	r.Topics, r.Elections, r.Unknown = c.CurrentTolerances(), c.Elections(), c.unknown()
 	if len(reserved) > 0 {
 		r.Unknown = append(r.Unknown, "when the maintenance of "+Name("node", reserved)+" ends (nodes in maintenance count as stopped)")
 	}

@@ -39,6 +39,11 @@ func (c *Cluster) Tolerances() []Tolerance {
 	return out
 }
 
+// CurrentTolerances is Tolerances with the nodes in maintenance counted as stopped.
+func (c *Cluster) CurrentTolerances() []Tolerance {
+	return c.withStopped(c.inMaintenance(nil)).Tolerances()
+}
+
 func (t *Tolerance) weaken(o Tolerance) {
 	if o.Brokers < t.Brokers {
 		t.Weakest = o.Weakest

@@ -18,6 +18,8 @@ type NodeEvent struct {
 	Offset    model.Offset   `json:"offset,omitempty"`  // the first one of the last three
 	// BrokerEpoch identifies the registration of Broker; 0 if not reported.
 	BrokerEpoch model.BrokerEpoch `json:"brokerEpoch,omitempty"`
+	// LossCause is the journal's reason code of RecordsLost.
+	LossCause string `json:"lossCause,omitempty"`
 
 	Cause Cause `json:"cause,omitzero"` // classifies Detail
 }

@@ -49,6 +49,8 @@ type MirrorSync struct {
 	SkippedConfigs []string `json:"skippedConfigs,omitempty"`
 	// WithheldACLs counts the source's ACLs that are not copied, because they could affect applications that have moved here.
 	WithheldACLs int `json:"withheldAcls,omitempty"`
+	// Samples has the latest audit of each topic, the differences first.
+	Samples []MirrorSample `json:"samples,omitempty"`
 	// MissingUsers have SCRAM credentials in the source, but none in this cluster.
 	MissingUsers []string `json:"missingUsers,omitempty"`
 	// Late are records that the source has beyond the fork of a promoted partition. LateRecords counts the offsets of all.

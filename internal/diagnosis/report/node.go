@@ -243,6 +243,8 @@ type FailedReplica struct {
 	Partition int32  `json:"partition"`
 	Reason    string `json:"reason"`
 	Online    bool   `json:"online,omitempty"` // it only lacks closed segments
+	// Gap reaches from the permitted to the actual log start offset.
+	Gap *Offsets `json:"gap,omitempty"`
 
 	Cause Cause `json:"cause,omitzero"` // classifies Reason
 }

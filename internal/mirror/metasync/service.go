@@ -90,6 +90,7 @@ func (s *Service) startLocked(m mirror.Mirror) {
 	}
 	s.mu.workers[m.Name] = w
 	s.running.Go(func() { w.run(ctx) })
+	s.running.Go(func() { s.runAudit(ctx, w) })
 }
 
 // Status returns the state of each sync that this broker runs.
@@ -97,7 +98,10 @@ func (s *Service) Status() (all []report.MirrorSync) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(s.mu.workers)) {
-		all = append(all, s.mu.workers[name].status())
+		w := s.mu.workers[name]
+		status := w.status()
+		status.Samples = w.audit.samples()
+		all = append(all, status)
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
 	"tidemark/internal/ops"
 )
@@ -35,25 +36,15 @@ func readSide(ctx context.Context, admin *ops.Admin, c ops.Catalog, topic string
 // offsets that both clusters have committed, up to the fork of a promoted topic.
 func (s *Service) Verify(ctx context.Context, step ops.VerifyStep) (out ops.Verified, err error) {
 	img := s.cfg.Image()
-	m, exists := mirror.Lookup(img, step.Mirror)
-	t, _ := mirror.TopicOf(img, step.Topic)
-	if !exists || t.Mirror != m.Name || step.Partition < 0 {
-		return out, fmt.Errorf("mirror %.80s has no topic %.250s", step.Mirror, step.Topic)
+	if step.Partition < 0 {
+		return out, fmt.Errorf("topic %.250s has no partition %d", step.Topic, step.Partition)
 	}
-	sourceAdmin, err := s.cfg.Source(m.Name, m.Settings)
+	source, local, err := s.openSides(ctx, img, step.Mirror, step.Topic)
 	if err != nil {
 		return out, err
 	}
-	defer sourceAdmin.Close()
-	localAdmin, err := s.cfg.Local()
-	if err != nil {
-		return out, err
-	}
-	defer localAdmin.Close()
-	source, local, err := readSides(ctx, m, t, step.Topic, sourceAdmin, localAdmin)
-	if err != nil {
-		return out, err
-	}
+	defer source.admin.Close()
+	defer local.admin.Close()
 	compacted := strings.Contains(img.TopicConfig(step.Topic)["cleanup.policy"], "compact")
 	deadline := time.Now().Add(verifyStepTime)
 	enough := func() bool { return time.Now().After(deadline) }
@@ -82,6 +73,30 @@ func (s *Service) Verify(ctx context.Context, step ops.VerifyStep) (out ops.Veri
 		}
 	}
 	return out, nil
+}
+
+// openSides reads a mirror topic's ranges in both clusters. Unless it fails, the caller closes both clients.
+func (s *Service) openSides(ctx context.Context, img *metadata.Image, name, topic string) (source, local side, err error) {
+	m, exists := mirror.Lookup(img, name)
+	t, _ := mirror.TopicOf(img, topic)
+	if !exists || t.Mirror != m.Name {
+		return source, local, fmt.Errorf("mirror %.80s has no topic %.250s", name, topic)
+	}
+	sourceAdmin, err := s.cfg.Source(m.Name, m.Settings)
+	if err != nil {
+		return source, local, err
+	}
+	localAdmin, err := s.cfg.Local()
+	if err != nil {
+		sourceAdmin.Close()
+		return source, local, err
+	}
+	source, local, err = readSides(ctx, m, t, topic, sourceAdmin, localAdmin)
+	if err != nil {
+		sourceAdmin.Close()
+		localAdmin.Close()
+	}
+	return source, local, err
 }
 
 func (s side) batches(ctx context.Context, c ops.Comparison, compacted bool) ops.Batches {

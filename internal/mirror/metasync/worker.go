@@ -35,6 +35,7 @@ type worker struct {
 	name, sourceID string
 	stop           context.CancelFunc
 	changed        chan struct{} // some config has changed
+	audit          audit
 
 	// A Stepper replaces these.
 	now        func() time.Time

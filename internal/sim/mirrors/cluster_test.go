@@ -255,6 +255,9 @@ func (b *broker) perform() {
 	var ready purgatory.Ready
 	b.p.Perform(&ready)
 	ready.Run()
+	if permitted := b.p.LastAdvance().Permitted; permitted != b.p.LogStart() {
+		b.c.w.must(fmt.Errorf("the log starts at %d, but its cause permits %d", b.p.LogStart(), permitted))
+	}
 	b.checkCheckpoint()
 	b.check()
 }

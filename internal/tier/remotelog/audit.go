@@ -57,7 +57,7 @@ func (m *Manager) auditStore() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if failed == nil {
-		m.mu.listFailure = nil
+		m.mu.listFailure, m.mu.auditedAt = nil, time.Now()
 	} else {
 		m.mu.listFailure = m.mu.listFailure.next(failed)
 	}

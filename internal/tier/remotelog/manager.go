@@ -102,6 +102,7 @@ type Manager struct {
 		logged       map[[2]string]time.Time
 		owner        string
 		markerCheck  context.Context // see WrongStore
+		auditedAt    time.Time       // see Status
 		listFailure  *Failure        // in the last audit
 		secondWriter *Failure
 		closed       bool

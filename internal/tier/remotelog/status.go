@@ -64,6 +64,7 @@ type Status struct {
 	Owner        string   // the cluster that the marker named when it was last read; empty without one
 	StoreFailure *Failure // of the check at startup or of the audit, which repeat until they succeed
 	SecondWriter *Failure
+	AuditedAt    time.Time // the end of the last audit that listed every topic
 
 	MetadataPartitions, MetadataLoaded int // both 0 until the topic exists
 	MetadataFailure                    *Failure
@@ -180,6 +181,7 @@ func (m *Manager) Status() Status {
 	m.mu.Lock()
 	s.StoreFailure = cmp.Or(m.probe.failure, m.audit.failure, m.mu.listFailure)
 	s.MetadataFailure, s.CleanupFailure = m.create.failure, m.sweep.failure
+	s.AuditedAt = m.mu.auditedAt
 	s.SecondWriter = m.secondWriterLocked()
 	replicas := slices.Collect(maps.Values(m.mu.replicas))
 	s.Owner, s.Orphans = m.mu.owner, slices.Collect(maps.Values(m.mu.orphans))

@@ -11,6 +11,7 @@ import { byteRate, bytes, compact, count, integer, lagOf } from "../format";
 import { topicHealth } from "../health";
 import { href, numberParam } from "../router";
 import type { Config, Topic } from "../types";
+import { Durability } from "./Durability";
 import { GroupList } from "./Groups";
 import { RecordBrowser } from "./Records";
 
@@ -19,6 +20,7 @@ const tabs = [
   ["records", "Records"],
   ["consumers", "Consumers"],
   ["configs", "Configs"],
+  ["durability", "Durability"],
 ] as const;
 
 export function TopicView({ name, tab, query }: { name: string; tab: string; query: URLSearchParams }) {
@@ -61,6 +63,8 @@ export function TopicView({ name, tab, query }: { name: string; tab: string; que
               <GroupList topic={name} query={query} />
             ) : tab === "configs" ? (
               <Configs topic={name} query={query} />
+            ) : tab === "durability" ? (
+              <Durability topic={name} query={query} />
             ) : (
               <TopicPartitions topic={t} />
             )}

@@ -1,0 +1,22 @@
+package report
+
+import (
+	"time"
+
+	"tidemark/internal/model"
+)
+
+// Offsets is the range [From, To).
+type Offsets struct {
+	From model.Offset `json:"from"`
+	To   model.Offset `json:"to"`
+}
+
+// MirrorSample is the result of comparing some records of a mirror topic with its source.
+type MirrorSample struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offsets
+	At      time.Time `json:"at"`
+	Differs bool      `json:"differs,omitempty"`
+}

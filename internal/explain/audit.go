@@ -1,0 +1,47 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/legible"
+	"tidemark/internal/model"
+)
+
+// removedSegments is the finding for a broker's incomplete replicas. It is critical if one starts beyond its permitted offset.
+func (q *inquiry) removedSegments(n *report.Node, failed map[model.TopicPartition]*report.FailedReplica,
+	example *report.FailedReplica) draft {
+	f := draft{Code: CodeSegmentsRemoved, Severity: Warning, Culprit: brokerCulprit(n.ID),
+		Advice: "Restore the files before the broker restarts, or restart it cleanly, so that it refetches its oldest segments from " +
+			"a complete replica. To give the records up, delete the records below that offset."}
+	if i := slices.IndexFunc(q.partitions, func(p Placed) bool { return failed[p.TP] != nil && failed[p.TP].Gap != nil }); i >= 0 {
+		example, f.Severity = failed[q.partitions[i].TP], Critical
+		f.Evidence = map[string]any{"permittedOffset": example.Gap.From, "logStartOffset": example.Gap.To}
+		f.Advice = "Start the partition's other brokers. The replica then yields leadership, and refetches its log if its disk has " +
+			"space and the ISR can spare it. Otherwise, reassign it. To give the records up, delete " +
+			"the records below its log start offset."
+		f.Command = "tidemark durability " + legible.ShellWord(example.Topic) + " " + q.bootstrap()
+	}
+	f.Sentence = fmt.Sprintf("Segment files were removed from %s on broker %s (%s)",
+		count(len(failed), "replica", "replicas"), q.brokerLabel(n.ID), describeFailed(example))
+	return f
+}
+
+// checkMirrorSamples reports the mirrors in which the audit has found other records than in the source.
+func (q *inquiry) checkMirrorSamples(n *report.Node) {
+	for _, sync := range n.Mirrors.Syncs {
+		i := slices.IndexFunc(sync.Samples, func(s report.MirrorSample) bool {
+			return s.Differs && q.mirrorInScope(n.ID, s.Topic, s.Partition)
+		})
+		if i < 0 {
+			continue
+		}
+		s := sync.Samples[i]
+		q.add(draft{Code: CodeMirrorDiffers, Severity: Warning, Culprit: named(OfMirror, sync.Mirror), Never: true,
+			Sentence: fmt.Sprintf("Mirror %s has other records than its source within offsets %d to %d of %s-%d",
+				sync.Mirror, s.From, s.To-1, s.Topic, s.Partition),
+			Advice:  "Compare all records before you fail over. If the source is right, delete the topic here to copy it again.",
+			Command: "tidemark mirrors verify " + legible.ShellWord(sync.Mirror) + " " + q.bootstrap()}, nil)
+	}
+}

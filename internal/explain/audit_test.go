@@ -1,0 +1,27 @@
+package explain
+
+import (
+	"testing"
+
+	"tidemark/internal/diagnosis/report"
+)
+
+func TestAuditFindings(t *testing.T) {
+	removed := func(gap *report.Offsets) func(*Evidence) {
+		return func(e *Evidence) {
+			e.Nodes[1].FailedReplicas = []report.FailedReplica{{Topic: "t", Reason: "below offset 9", Online: true, Gap: gap}}
+		}
+	}
+	sampled := func(differs bool) func(*Evidence) {
+		return func(e *Evidence) {
+			e.Nodes[1].Mirrors = &report.Mirrors{Syncs: []report.MirrorSync{{Mirror: "dr", Broker: 1,
+				Samples: []report.MirrorSample{{Topic: "t", Offsets: report.Offsets{From: 5, To: 9}, Differs: differs}}}}}
+		}
+	}
+	runCases(t, []diagnosisCase{
+		{"removed files", removed(nil), "SEGMENTS_REMOVED broker 1 warning", "t-0"},
+		{"beyond the permitted offset", removed(&report.Offsets{To: 9}), "SEGMENTS_REMOVED broker 1 critical", "t-0"},
+		{"equal records", sampled(false), "", ""},
+		{"other records", sampled(true), "MIRROR_DIFFERS mirror dr warning", "offsets 5 to 8 of t-0"},
+	})
+}

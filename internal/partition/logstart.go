@@ -1,0 +1,218 @@
+package partition
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tidemark/internal/journal"
+	"tidemark/internal/model"
+	"tidemark/internal/replica"
+)
+
+// Every advance of the log start offset has a cause, which names the highest offset that it permits. A replica whose log
+// starts beyond that offset has a StartGap. Followers adopt their leader's log start offset, so a leader with a gap sends
+// them only the permitted one, until the broker has handed the partition to a replica that has the records.
+//
+// Only a gap is stored. After a clean shutdown by any release, the leader epochs and the checkpoint show the permitted
+// offset (commitlog.Log.RemovedWhileClosed). After a crash they can lag behind retention, so they prove no new gap.
+
+// StartCause is why a log start offset advanced. The admin API and the broker's log show the text.
+type StartCause string
+
+// The causes.
+const (
+	CauseNotRecorded     StartCause = "not-recorded" // before the broker started, or by another release
+	CauseRetention       StartCause = "retention"
+	CauseDeleteRecords   StartCause = "delete-records"
+	CauseMirror          StartCause = "mirror"
+	CauseLeader          StartCause = "leader"
+	CauseTieredStart     StartCause = "tiered-start" // the replica was initialized from the remote store
+	CauseTieringDisabled StartCause = "tiering-disabled"
+	CauseLost            StartCause = "segments-removed" // a gap that no replica could fill
+)
+
+// StartAdvance is the latest cause that raised a replica's permitted log start offset.
+type StartAdvance struct {
+	Cause     StartCause
+	Setting   string // the limits in force, for CauseRetention
+	Permitted model.Offset
+	At        time.Time // zero for CauseNotRecorded
+}
+
+// StartGap is the offsets [From, To) that a replica lacks although no cause permitted their deletion.
+type StartGap struct {
+	From, To model.Offset
+	Leads    bool
+	// Repairable means that this follower's leader, or an in-sync follower of this leader, has some of them.
+	Repairable bool
+	// Shared means that this follower's leader lacks them too, and accounts for them.
+	Shared bool
+}
+
+// startAccount is guarded by Partition.mu. StartAdvance and actual change only with appendMu held as well.
+type startAccount struct {
+	StartAdvance
+	actual model.Offset // the log start offset after the last completed operation
+
+	// leaderStart is from the last fetch response during a gap, in leaderEpoch.
+	leaderStart model.Offset
+	leaderEpoch model.LeaderEpoch
+}
+
+func (a *startAccount) hasGap() bool { return a.actual > a.Permitted }
+
+func (p *Partition) openStartAccount() {
+	start := p.log.LogStart()
+	p.mu.start = startAccount{StartAdvance: StartAdvance{Cause: CauseNotRecorded, Permitted: start}, actual: start,
+		leaderStart: model.NoOffset, leaderEpoch: model.NoLeaderEpoch}
+	if from, to := p.log.RemovedWhileClosed(); to > 0 {
+		p.mu.start.Permitted = min(from, start)
+	}
+	if p.mu.start.hasGap() {
+		p.storeGap(p.mu.start.Permitted, start)
+	}
+}
+
+func (p *Partition) storeGap(from, to model.Offset) {
+	if err := p.log.MarkRemoved(from, to); err != nil {
+		p.logger.Warn("cannot store the permitted log start offset", "partition", p.tp.String(), "error", err)
+	}
+}
+
+// advanceStart raises the log start offset to the offset that cause permits. The caller holds appendMu.
+func (p *Partition) advanceStart(cause StartCause, permitted model.Offset) error {
+	defer p.recordStart(cause, permitted) // a failed disk can leave the offset raised
+	if permitted <= p.log.LogStart() {
+		return nil
+	}
+	return p.log.AdvanceStart(permitted)
+}
+
+// recordMove follows an operation in which the log itself determines the offset. before is the log start offset that
+// preceded it. The caller holds appendMu.
+func (p *Partition) recordMove(cause StartCause, before model.Offset) {
+	switch start := p.log.LogStart(); {
+	case start > before:
+		p.recordStart(cause, start)
+	case start < before:
+		p.recordStart(cause, model.NoOffset)
+	}
+}
+
+// recordStart compares the log start offset with what is permitted. NoOffset permits nothing new. The caller holds appendMu.
+func (p *Partition) recordStart(cause StartCause, permitted model.Offset) {
+	p.mu.Lock()
+	a := &p.mu.start
+	old := *a
+	a.actual = p.log.LogStart()
+	a.Permitted = min(max(a.Permitted, permitted), a.actual)
+	if a.hasGap() || old.hasGap() {
+		defer p.storeGap(a.Permitted, a.actual) // after mu is released
+	}
+	if a.Permitted <= old.Permitted {
+		p.mu.Unlock()
+		return
+	}
+	next := StartAdvance{Cause: cause, Permitted: a.Permitted, At: p.now()}
+	if cause == CauseRetention {
+		c := p.log.Config()
+		ms := c.Retention.Milliseconds()
+		if c.Retention < 0 {
+			ms = -1
+		}
+		next.Setting = fmt.Sprintf("retention.ms=%d retention.bytes=%d", ms, c.RetentionBytes)
+	}
+	a.StartAdvance = next
+	p.mu.Unlock()
+	// Not a journal event: routine retention would evict the events that findings need.
+	args := []any{"partition", p.tp.String(), "from", int64(old.Permitted), "to", int64(next.Permitted), "cause", string(cause)}
+	if next.Setting != "" {
+		args = append(args, "setting", next.Setting)
+	}
+	p.logger.Info("Incremented log start offset", args...)
+}
+
+// restartCause is the cause of an advance by a truncation.
+func restartCause(why replica.Reason) StartCause {
+	if why == replica.ReasonMirrored {
+		return CauseMirror
+	}
+	return CauseLeader
+}
+
+// LastAdvance returns the permitted log start offset and its cause.
+func (p *Partition) LastAdvance() StartAdvance {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.start.StartAdvance
+}
+
+// AuditStart is StartGap, but also notices an advance that bypassed the causes. It may wait for a running deletion.
+func (p *Partition) AuditStart() (StartGap, bool) {
+	p.mu.Lock()
+	moved := p.mu.start.actual != p.log.LogStart()
+	p.mu.Unlock()
+	if moved {
+		p.appendMu.Lock()
+		p.recordStart(CauseNotRecorded, model.NoOffset)
+		p.appendMu.Unlock()
+	}
+	return p.StartGap()
+}
+
+// StartGap returns the replica's gap, if it has one. It never waits for the disk.
+func (p *Partition) StartGap() (StartGap, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a := &p.mu.start
+	if !a.hasGap() {
+		return StartGap{}, false
+	}
+	gap := StartGap{From: a.Permitted, To: a.actual}
+	switch r := p.mu.role.(type) {
+	case leading:
+		gap.Leads = true
+		gap.Repairable, _ = r.core.FollowersBelow(gap.To)
+	case following:
+		if a.leaderStart >= 0 && a.leaderEpoch == r.core.Epoch() {
+			gap.Shared, gap.Repairable = a.leaderStart >= gap.To, a.leaderStart < gap.To
+		}
+	}
+	return gap, true
+}
+
+// ConcedeStartGap ends a gap that no peer can fill. A leader reports it as lost, once every follower is known to lack it too.
+// A follower accepts the log start offset of a leader that lacks it. Call Perform afterwards.
+func (p *Partition) ConcedeStartGap() {
+	p.appendMu.Lock()
+	defer p.appendMu.Unlock()
+	gap, found := p.StartGap()
+	if gap.Shared {
+		p.recordStart(CauseLeader, gap.To)
+		return
+	}
+	p.mu.Lock()
+	possible := true
+	if l, ok := p.mu.role.(leading); ok && found {
+		_, possible = l.core.FollowersBelow(gap.To)
+	}
+	if !possible {
+		p.tellLocked(journal.Loss(p.tp, gap.From, gap.To, string(CauseLost)))
+	}
+	p.mu.Unlock()
+	if !possible {
+		p.recordStart(CauseLost, gap.To)
+	}
+}
+
+// startForFollowerLocked is the log start offset that a leader with a gap sends to a follower. It is not below the
+// follower's own, or a follower with the same gap would take this leader for complete.
+func (p *Partition) startForFollowerLocked(core *replica.Leader, f *Fetch) model.Offset {
+	a := &p.mu.start
+	// This log cannot validate one that ends at its start. See replica.Follower.InDoubt.
+	if f.Offset <= a.actual && !slices.Contains(core.ISR().CommittedISR(), f.Replica) {
+		return a.actual
+	}
+	return min(max(a.Permitted, f.LogStart), a.actual)
+}

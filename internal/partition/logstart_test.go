@@ -1,0 +1,123 @@
+package partition
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/journal"
+	"tidemark/internal/model"
+)
+
+// committedLeader leads with the committed offsets 0 to 2.
+func committedLeader(t *testing.T) *host {
+	h := newHost(t)
+	h.lead(0, 1, 2)
+	for _, v := range []string{"a", "b", "c"} {
+		h.append(Append{}, v)
+	}
+	h.acked(2, 3)
+	return h
+}
+
+// leaderWithGap has lost the offsets 0 and 1, and no follower has fetched from it.
+func leaderWithGap(t *testing.T) *host {
+	h := committedLeader(t)
+	h.noError(h.p.Log().AdvanceStart(2))
+	h.follow(1)
+	h.lead(2, 1, 2)
+	h.wantGap(StartGap{To: 2, Leads: true})
+	return h
+}
+
+func (h *host) wantGap(want StartGap) {
+	h.t.Helper()
+	if got, _ := h.p.AuditStart(); got != want {
+		h.t.Fatalf("gap %+v, want %+v", got, want)
+	}
+}
+
+func (h *host) wantStartSent(id model.BrokerID, own, want model.Offset) {
+	h.t.Helper()
+	res, err := h.p.Fetch(Fetch{Replica: id, ReplicaEpoch: 1, Acknowledge: true, Offset: 3, CurrentEpoch: 2, LastFetchedEpoch: -1,
+		LogStart: own})
+	if err != nil || res.LogStart != want {
+		h.t.Fatalf("follower %d is sent log start offset %d, want %d: %v", id, res.LogStart, want, err)
+	}
+	h.p.ConcedeStartGap()
+	h.perform()
+}
+
+func TestLogStartCauses(t *testing.T) {
+	for cause, advance := range map[StartCause]func(*host) error{
+		CauseDeleteRecords: func(h *host) error { _, err := h.p.DeleteRecords(3); return err },
+		CauseRetention:     func(h *host) error { _, err := h.p.ApplyRetention(h.now.Add(10000 * time.Hour)); return err },
+		CauseLeader: func(h *host) error {
+			h.follow(1)
+			return h.p.AppendAsFollower(Replicated{Epoch: 1, Offset: 3, LeaderHW: 3, LogStart: 3})
+		},
+	} {
+		h := committedLeader(t)
+		h.noError(advance(h))
+		a := h.p.LastAdvance()
+		if a.Cause != cause || a.Permitted != 3 || strings.Contains(a.Setting, "retention.ms=") != (cause == CauseRetention) {
+			t.Errorf("%s: %+v", cause, a)
+		}
+		h.wantGap(StartGap{})
+	}
+}
+
+func TestLeaderDoesNotSpreadItsGap(t *testing.T) {
+	h := leaderWithGap(t)
+	h.wantStartSent(3, 0, 0)
+	h.wantGap(StartGap{To: 2, Leads: true}) // 3 is not in sync
+	h.wantStartSent(2, 0, 0)
+	h.wantGap(StartGap{To: 2, Leads: true, Repairable: true})
+	for _, before := range []model.Offset{1, 2} { // an operator gives the records up
+		_, err := h.p.DeleteRecords(before)
+		h.noError(err)
+		h.wantStartSent(2, 0, before)
+	}
+	h.wantGap(StartGap{})
+}
+
+func TestGapIsLostOnlyIfEveryReplicaHasIt(t *testing.T) {
+	h := leaderWithGap(t)
+	h.wantStartSent(2, 2, 2)
+	h.wantGap(StartGap{To: 2, Leads: true})
+	h.wantStartSent(3, 2, 2)
+	h.wantGap(StartGap{})
+	if !slices.ContainsFunc(h.events, func(e journal.Event) bool {
+		return e.Kind == journal.RecordsLost && e.Offset == 0 && e.HighWatermark == 2
+	}) {
+		t.Error("the loss is not reported")
+	}
+}
+
+func TestFollowerRefetchesItsGap(t *testing.T) {
+	h := leaderWithGap(t)
+	h.follow(3)
+	h.noError(h.p.AppendAsFollower(Replicated{Epoch: 3, Offset: 3, LeaderHW: 3, LogStart: 2}))
+	h.wantGap(StartGap{To: 2, Shared: true})
+	h.follow(4)
+	h.noError(h.p.AppendAsFollower(Replicated{Epoch: 4, Offset: 3, LeaderHW: 3}))
+	h.wantGap(StartGap{To: 2, Repairable: true})
+	h.follow(5) // the next leader may lack the records
+	h.wantGap(StartGap{To: 2})
+	h.noError(h.p.Refetch(5, model.NoOffset))
+	h.wantGap(StartGap{})
+	if h.p.LogEnd() != 0 || h.p.HighWatermark() != 0 {
+		t.Errorf("refetches from %d with high watermark %d", h.p.LogEnd(), h.p.HighWatermark())
+	}
+}
+
+func TestFollowerAcceptsOnlyASharedGap(t *testing.T) {
+	h := leaderWithGap(t)
+	h.follow(3)
+	for i, want := range []StartGap{{To: 2, Repairable: true}, {}} {
+		h.noError(h.p.AppendAsFollower(Replicated{Epoch: 3, Offset: 3, LeaderHW: 3, LogStart: model.Offset(2 * i)}))
+		h.p.ConcedeStartGap()
+		h.wantGap(want)
+	}
+}

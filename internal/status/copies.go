@@ -1,0 +1,99 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"tidemark/internal/broker"
+	"tidemark/internal/model"
+	"tidemark/internal/partition"
+)
+
+// CopyLog is a replica's range and verification, as its own broker reports them.
+type CopyLog struct {
+	LogStart      model.Offset `json:"logStart"`
+	LocalStart    model.Offset `json:"localStart"` // lower offsets are only in the remote store
+	HighWatermark model.Offset `json:"highWatermark"`
+	LogEnd        model.Offset `json:"logEnd"`
+	Start         StartCause   `json:"start"`
+	// AuditedAt is the last check of the range and the files, and ScrubbedAt that of all checksums, since the broker started.
+	AuditedAt  time.Time `json:"auditedAt,omitzero"`
+	ScrubbedAt time.Time `json:"scrubbedAt,omitzero"`
+	Defect     string    `json:"defect,omitempty"` // why the replica is incomplete
+}
+
+// StartCause is the latest cause that advanced a replica's log start offset.
+type StartCause struct {
+	Cause     partition.StartCause `json:"cause"`
+	Setting   string               `json:"setting,omitempty"` // requires DESCRIBE_CONFIGS
+	Permitted model.Offset         `json:"permitted"`
+	At        time.Time            `json:"at,omitzero"`
+}
+
+// CopyLogs are a broker's replicas by topic and partition.
+type CopyLogs map[string]map[int32]*CopyLog
+
+// PeerCopyLogsPath serves Collector.CopyLogs to other nodes.
+const PeerCopyLogsPath = "/v1/peer/durability"
+
+// CopyLogs returns this broker's replicas of a topic, or of all topics. It reads no disk.
+func (c *Collector) CopyLogs(topic string) CopyLogs {
+	out, parts := CopyLogs{}, c.parts.Load()
+	if parts == nil || parts.Broker == nil {
+		return out
+	}
+	for _, r := range parts.Broker.Broker.Replicas() {
+		tp := r.P.TP()
+		if topic != "" && tp.Topic != topic {
+			continue
+		}
+		if out[tp.Topic] == nil {
+			out[tp.Topic] = map[int32]*CopyLog{}
+		}
+		out[tp.Topic][tp.Partition] = new(copyLog(r))
+	}
+	return out
+}
+
+func copyLog(r *broker.Replica) CopyLog {
+	p := r.P
+	v := r.Verification()
+	local := p.LocalStart() // first, or concurrent retention would look like a remote range
+	log := CopyLog{LogStart: p.LogStart(), HighWatermark: p.HighWatermark(), LogEnd: p.LogEnd(),
+		Start: StartCause(p.LastAdvance()), AuditedAt: v.Audited, ScrubbedAt: v.Scrubbed}
+	log.LocalStart = max(local, log.LogStart)
+	switch gap, found := p.StartGap(); {
+	case p.Failure() != nil:
+		log.Defect = "is offline"
+	case found && !gap.Shared:
+		log.Defect = fmt.Sprintf("lacks offsets %d to %d without a cause", gap.From, gap.To-1)
+	case v.RemovedUpTo > log.LocalStart:
+		log.Defect = fmt.Sprintf("lacks segment files below offset %d", v.RemovedUpTo)
+	case v.Corrupt:
+		log.Defect = "has corrupt records"
+	}
+	return log
+}
+
+// CopyCounts sums up a broker's CopyLogs for the metrics.
+type CopyCounts struct {
+	Incomplete, Unscrubbed int
+	OldestScrubSeconds     float64
+	RemoteOnlyOffsets      int64
+}
+
+func countCopies(replicas []*broker.Replica, now time.Time) (n CopyCounts) {
+	for _, r := range replicas {
+		log := copyLog(r)
+		if log.Defect != "" {
+			n.Incomplete++
+		}
+		if log.ScrubbedAt.IsZero() {
+			n.Unscrubbed++
+		} else {
+			n.OldestScrubSeconds = max(n.OldestScrubSeconds, now.Sub(log.ScrubbedAt).Seconds())
+		}
+		n.RemoteOnlyOffsets += int64(log.LocalStart - log.LogStart)
+	}
+	return n
+}

@@ -1,0 +1,174 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/status"
+	"tidemark/test/cluster"
+	"tidemark/test/level"
+	"tidemark/test/wait"
+)
+
+const accountingPatience = 2 * time.Minute
+
+// fillSegments creates a topic with four segments of one record each.
+func fillSegments(t *testing.T, c *cluster.Cluster, topic string, configs map[string]string) {
+	t.Helper()
+	configs["segment.bytes"] = "1048576"
+	cluster.CreateTopic(t, c.Bootstrap(), topic, 1, int16(len(c.Nodes)), configs)
+	cl := cluster.Client(t, c.Bootstrap(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 4 {
+		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, 600_000)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func removeOldestSegment(t *testing.T, n *cluster.Node, topic string) {
+	t.Helper()
+	if err := os.Remove(filepath.Join(n.Dir, topic+"-0", "00000000000000000000.log")); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func awaitDurability(t *testing.T, n *cluster.Node, topic string, ok func(status.TopicDurability) bool) {
+	t.Helper()
+	var body string
+	defer func() {
+		if t.Failed() {
+			t.Log(body)
+		}
+	}()
+	wait.Until(t, accountingPatience, "the expected durability of "+topic, func() bool {
+		var d status.Durability
+		_, body, _ = n.Get("/v1/durability?topic=" + topic)
+		return json.Unmarshal([]byte(body), &d) == nil && len(d.Topics) == 1 && ok(d.Topics[0])
+	})
+}
+
+// completeFrom requires that every replica is in sync with the offsets from start to 3.
+func completeFrom(start int64, losses int) func(status.TopicDurability) bool {
+	return func(d status.TopicDurability) bool {
+		other := func(c status.ReplicaCopy) bool { return int64(c.Log.LogStart) != start || c.Log.LogEnd != 4 }
+		return len(d.Problems) == 0 && len(d.Losses) == losses && !slices.ContainsFunc(d.Partitions[0].Copies, other)
+	}
+}
+
+func wantPrinted(t *testing.T, n *cluster.Node, command, want string) {
+	t.Helper()
+	var out string
+	defer func() { t.Log("\n" + out) }()
+	wait.Until(t, accountingPatience, command+" prints "+want, func() bool {
+		var err error
+		out, err = cluster.TryRun(t, "", append(strings.Fields(command), "--bootstrap-server", n.Addr())...)
+		return strings.Contains(fmt.Sprint(out, err), want)
+	})
+}
+
+// Broker 2 stops last, so it is the only possible leader afterwards.
+func TestRemovedSegmentsDoNotSpread(t *testing.T) {
+	level.Integration(t)
+	c := cluster.New(t, cluster.Options{Nodes: 3, Roles: func(id int) string {
+		if id == 2 {
+			return "broker,controller"
+		}
+		return "broker"
+	}})
+	c.Expect(cluster.FilesRemoved, cluster.RecordLoss)
+	victims := map[string][]int{"leader": {2}, "follower": {1}, "two": {1, 2}, "all": {1, 2, 3}}
+	for topic := range victims {
+		fillSegments(t, c, topic, map[string]string{})
+	}
+	fillSegments(t, c, "needed", map[string]string{"min.insync.replicas": "3"})
+	victims["needed"] = []int{2}
+	for _, id := range []int{1, 3, 2} {
+		c.Node(id).Stop()
+	}
+	for topic, ids := range victims {
+		for _, id := range ids {
+			removeOldestSegment(t, c.Node(id), topic)
+		}
+	}
+	first := c.Node(2)
+	first.Start()
+	wantPrinted(t, first, "explain", "the log starts at offset 1, but only 0 is permitted")
+	first.Stop()
+	first.Start()
+	wantPrinted(t, first, "durability leader", "partition 0 on broker 2 lacks offsets 0 to 0 without a cause")
+	c.Node(1).Start()
+	c.Node(3).Start()
+	for _, topic := range []string{"leader", "follower", "two"} {
+		awaitDurability(t, first, topic, completeFrom(0, 0))
+		if got := cluster.ReadCommitted(t, c.Bootstrap(), topic, 0); len(got) != 4 {
+			t.Errorf("topic %s has %d of 4 records", topic, len(got))
+		}
+	}
+	awaitDurability(t, first, "needed", func(d status.TopicDurability) bool { // the ISR cannot spare the replica
+		outOfSync := slices.ContainsFunc(d.Partitions[0].Copies, func(c status.ReplicaCopy) bool { return !c.InSync })
+		return d.Partitions[0].Leader != 2 && d.Copies == 2 && !outOfSync
+	})
+	awaitDurability(t, first, "all", completeFrom(1, 1))
+	wantPrinted(t, first, "durability", "all: partition 0 lost offsets 0 to 0 (segments-removed)")
+	wantPrinted(t, first, "durability absent", "topic absent does not exist")
+}
+
+// Each run deletes records. The next one, of either release, must not take that for a loss.
+func TestDeletionsAreNoLossAfterRestarts(t *testing.T) {
+	level.Integration(t)
+	old, current := cluster.BuildRelease(t, cluster.FourthRelease), cluster.Binary(t)
+	c := cluster.New(t, cluster.Options{Nodes: 1, Program: old,
+		Settings: []string{"log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0"}})
+	n := c.Node(1)
+	runs := []struct {
+		stop func()
+		next string
+	}{{n.Stop, current}, {n.Kill, current}, {n.Stop, old}, {n.Kill, current}, {n.Stop, current}}
+	for i, run := range runs {
+		retained, deleted := fmt.Sprint("retained", i), fmt.Sprint("deleted", i)
+		fillSegments(t, c, retained, map[string]string{"retention.bytes": "1"})
+		fillSegments(t, c, deleted, map[string]string{})
+		admin := kadm.NewClient(cluster.Client(t, c.Bootstrap()))
+		if _, err := admin.DeleteRecords(t.Context(), kadm.Offsets{deleted: {0: {Topic: deleted, At: 3}}}); err != nil {
+			t.Fatal(err)
+		}
+		wait.Until(t, accountingPatience, "retention has run", func() bool {
+			starts, _ := admin.ListStartOffsets(t.Context(), retained)
+			return starts[retained][0].Offset == 3
+		})
+		if n.Program == current {
+			wantPrinted(t, n, "durability "+retained, "retention retention.ms=604800000 retention.bytes=1")
+			wantPrinted(t, n, "durability "+deleted, "delete-records")
+		}
+		run.stop()
+		n.Program = run.next
+		n.Start()
+		n.WaitReady()
+	}
+	for i := range runs {
+		awaitDurability(t, n, fmt.Sprint("retained", i), completeFrom(3, 0))
+		awaitDurability(t, n, fmt.Sprint("deleted", i), completeFrom(3, 0))
+	}
+}
+
+func TestDurabilityShowsTheAudits(t *testing.T) {
+	level.Long(t) // the first sample of a mirror takes a minute
+	source := cluster.New(t, cluster.Options{Nodes: 1})
+	c := cluster.New(t, cluster.Options{Nodes: 1, Settings: []string{"tidemark.scrub.bytes.per.second=100000000"}})
+	fillSegments(t, source, "orders", map[string]string{})
+	cluster.Run(t, "", "mirrors", "create", "dr", "--source", source.Bootstrap(), "--topics", "orders",
+		"--bootstrap-server", c.Bootstrap())
+	awaitDurability(t, c.Node(1), "orders", func(d status.TopicDurability) bool {
+		return d.MirrorSample != nil && !d.ScrubbedAt.IsZero() && len(d.Problems) == 0
+	})
+	wantPrinted(t, c.Node(1), "durability orders", "ago (partition 0, offsets")
+}
