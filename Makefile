@@ -14,7 +14,7 @@ DISK    ?= /var/tmp
 BIN     ?= bin/tidemark
 PREFIX  ?= /usr/local
 
-.PHONY: build help install package module deps dev test test-integration test-long test-race check sim faults chaos power-cuts mutants fuzz conformance bench bench-clients bench-distance bench-mirrors bench-shares bench-render bench-micro bench-kafka bench-flush bench-txn bench-core bench-raw bench-tls bench-console bench-volume bench-pinned bench-tuning soak console pictures generate clean
+.PHONY: build help install package module deps dev test test-integration test-long test-race check sim faults chaos procedures power-cuts mutants fuzz conformance bench bench-clients bench-distance bench-mirrors bench-shares bench-render bench-micro bench-kafka bench-flush bench-txn bench-core bench-raw bench-tls bench-console bench-volume bench-pinned bench-tuning soak console pictures generate clean
 
 build: ## Build bin/tidemark
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/tidemark
@@ -79,6 +79,12 @@ faults: deps build ## Run the tests with real faults COUNT times
 # Random faults on five nodes: make chaos SEED=7 MINUTES=20; without a seed, new ones. RTT=20ms delays the links.
 chaos: deps ## Run random faults on five nodes for MINUTES, from SEED
 	@$(GO) test ./test/chaos -run 'TestChaos$$' -count=1 -timeout 0 -v -power -gray -clocks -storage -tiered -queue -seed=$(or $(SEED),0) -minutes=$(or $(MINUTES),20) -rtt=$(or $(RTT),0)
+
+# See "Procedures checker" in docs/internals/testing.md.
+procedures: ## Check operating procedures for MINUTES, from SEED; or a SEQUENCE, or all PAIRS=1
+	@TIDEMARK_LONG=1 $(if $(BINARY),TIDEMARK_TEST_BINARY='$(abspath $(BINARY))') $(GO) test ./test/procedures -count=1 -timeout 0 -v \
+		-run '^Test$(if $(SEQUENCE),Sequences,$(if $(PAIRS),Pairs,Seeds))$$' -sequence='$(SEQUENCE)' -shrink \
+		-seed=$(or $(SEED),0) -minutes=$(or $(MINUTES),20) $(PROCEDURES)
 
 # Power cuts only, on loop devices that the test creates. Needs root.
 power-cuts: deps ## Run CUTS power cuts on loop devices; needs root

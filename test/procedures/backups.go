@@ -1,0 +1,201 @@
+package procedures
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"time"
+)
+
+// backupProcedures follow docs/operations/backup.md.
+var backupProcedures = catalog{
+	{name: "backup", run: (*world).backUp, anyRelease: true, mistakes: slips(), effect: setBackedUp},
+	{name: "backup-topic", run: (*world).backUpTopic, mistakes: slips(wrongCluster),
+		needs: func(s state) bool { return s.backedUp && s.backupTier == s.tier }},
+	{name: "backup-partial", run: (*world).backUpPartially, needs: allVoters, effect: setBackedUp},
+	{name: "backup-prune", run: (*world).prune, command: "backup prune", mistakes: slips(), needs: isBackedUp},
+	{name: "backup-drill", run: (*world).drillBackup, command: "backup drill", mistakes: slips(), needs: isBackedUp},
+	{name: "restore-topic", run: (*world).restoreBeside, mistakes: slips(), needs: isBackedUp},
+	{name: "restore-emptied", run: (*world).restoreEmptied, mistakes: slips(),
+		needs:  func(s state) bool { return s.mirror == noMirror },
+		effect: func(s *state) { s.backedUp, s.backupTier = false, untiered }},
+	{name: "restore", run: (*world).restoreCluster, mistakes: slips(wrongCluster), needs: isBackedUp,
+		effect: func(s *state) { *s = state{lasting: lasting{tier: s.backupTier}} }},
+	{name: "restore-until", run: (*world).restoreUntil, mistakes: slips(),
+		effect: func(s *state) { *s = state{lasting: lasting{tier: s.tier}} }},
+	{name: "copy-disks", run: (*world).copyDisks, anyRelease: true, effect: func(s *state) { s.diskCopy = true }},
+	{name: "restore-disks", run: (*world).restoreDisks, needs: func(s state) bool { return s.diskCopy },
+		effect: func(s *state) { s.backedUp, s.backupTier = false, untiered }},
+}
+
+func isBackedUp(s state) bool { return s.backedUp }
+func setBackedUp(s *state)    { s.backedUp, s.backupTier = true, s.tier }
+
+func (w *world) backUp() {
+	s := w.active
+	s.backup = w.savepoint()
+	w.change(s, "backup create %s", s.backups())
+	w.run(s, "backup verify %s", s.backups())
+}
+
+// backUpTopic copies only the pipeline's input, so its newest copy is ahead of the output's.
+func (w *world) backUpTopic() {
+	s := w.active
+	w.change(s, "backup create %s --topic %s", s.backups(), orders)
+	w.ledger.each(func(e *entry) {
+		if e.topic == orders && e.promise == deleted && e.id < len(s.backup.records) {
+			s.backup.records[e.id] = deleted
+		}
+	})
+}
+
+// backUpPartially takes a backup while a scratch topic is offline. That must not cost the other topics their backup.
+func (w *world) backUpPartially() {
+	s := w.active
+	w.run(s, "topics create %s --partitions 1 --replication-factor 1", scratch)
+	w.backUp()
+	w.traffic(2)
+	n := w.leader(s, scratch)
+	w.stop(s, n)
+	s.backup = w.savepoint()
+	if w.try(s, "backup create %s", s.backups()).err == nil {
+		w.report(violation{falseReport, "backup create succeeds although a partition is offline"})
+	}
+	w.start(s, n)
+	w.run(s, "topics delete %s --yes", scratch)
+	w.inSync(s)
+}
+
+// scratch is a topic with one replica, which exists only during a step.
+const scratch = "scratch"
+
+func (w *world) prune() {
+	w.change(w.active, "backup prune %s --keep-last 1 --grace 0s --yes", w.active.backups())
+}
+
+func (w *world) drillBackup() { w.change(w.active, "backup drill %s --yes", w.active.backups()) }
+
+// restoreBeside restores the pipeline's output under another name, and checks the copy.
+func (w *world) restoreBeside() {
+	s, name := w.active, fmt.Sprint("restored-", w.steps)
+	w.change(s, "backup restore %s --topic %s --rename %[2]s=%s --skip groups --suspend-retention --yes", s.backups(), invoices, name)
+	copied := logs{{invoices, 0}: w.read(s, name)[partition{name, 0}]}
+	w.report(w.ledger.checkRecords(copied, s.backup.records)...)
+	w.run(s, "topics delete %s --yes", name)
+}
+
+var advisedBackup = regexp.MustCompile(`--backup \d[\w-]+`)
+
+// restoreEmptied restores a topic that a wrong retention has emptied, after the next scheduled backup has run.
+func (w *world) restoreEmptied() {
+	s := w.active
+	w.stopApplications()
+	w.run(s, "backup create %s", s.backups())
+	w.run(s, "topics alter %s --config retention.ms=1 --yes", jobs)
+	admin := w.admin(s)
+	defer admin.Close()
+	w.await(jobs+" is empty", func() error {
+		starts, startErr := admin.ListStartOffsets(w.ctx, jobs)
+		ends, endErr := admin.ListEndOffsets(w.ctx, jobs)
+		return errors.Join(startErr, endErr, ends.Error(), unless(starts[jobs][0].Offset == ends[jobs][0].Offset, "it has records"))
+	})
+	w.run(s, "backup create %s", s.backups())
+	w.run(s, "topics delete %s --yes", jobs)
+	line := w.restoreCommand(s) + " --topic " + jobs
+	advice := advisedBackup.FindString(w.run(s, "%s --dry-run", line).text)
+	w.change(s, "%s %s --yes", line, advice)
+	w.ledger.renumber(jobs)
+	w.startApplications()
+}
+
+// replaceCluster loses the active cluster, gives up its standby, and starts an empty cluster.
+func (w *world) replaceCluster(store string) (lost *site) {
+	lost = w.active
+	w.loseSite()
+	w.dropStandby()
+	w.active = w.newSite(store)
+	return lost
+}
+
+func (w *world) restoreCommand(from *site) string {
+	return fmt.Sprintf("backup restore %s --suspend-retention %s", from.backups(),
+		w.active.ifSupported("backup restore", "--rewind-groups"))
+}
+
+// restored starts the applications on a cluster that got the named topics and the ACLs from a backup.
+func (w *world) restored(from savepoint, names ...string) {
+	listed := w.inSync(w.active)
+	for _, topic := range names {
+		if !listed.Has(topic) {
+			w.abort(lostRecord, "the restore has succeeded without topic %s", topic)
+		}
+		w.ledger.rewind(topic, from.records)
+		w.ledger.renumber(topic)
+	}
+	if listed.Has(scratch) {
+		w.run(w.active, "topics delete %s --yes", scratch)
+	}
+	w.granted = slices.Clone(from.granted)
+	w.ledger.allowRepeats()
+	w.startApplications()
+}
+
+func (w *world) restoreCluster() {
+	if w.mistake == wrongCluster {
+		w.try(w.active, "%s --yes", w.restoreCommand(w.active))
+		w.check()
+	}
+	lost := w.replaceCluster("")
+	w.change(w.active, "%s --yes", w.restoreCommand(lost))
+	w.restored(lost.backup, topics...)
+}
+
+// restoreUntil returns to a time at which the pipeline had a backlog.
+func (w *world) restoreUntil() {
+	w.stopApplications()
+	w.writeBacklog(w.active, optional)
+	point, until := w.savepoint(), time.Now()
+	w.startApplications()
+	w.traffic(2)
+	w.run(w.active, "backup create %s", w.active.backups())
+	lost := w.replaceCluster("")
+	w.change(w.active, "%s --until %s --yes", w.restoreCommand(lost), until.UTC().Format(time.RFC3339Nano))
+	w.restored(point, topics...)
+}
+
+// coldCopy stops the cluster, copies each directory from one suffix to another, and starts the cluster.
+func (w *world) coldCopy(from, to string) {
+	s := w.active
+	w.stop(s, s.brokers()...)
+	w.stop(s, s.members...)
+	for _, n := range s.members {
+		for _, dir := range disks(n) {
+			w.print(fmt.Sprintf("rm -rf %s; cp -a %s %[1]s", dir+to, dir+from))
+			w.must(os.RemoveAll(dir + to))
+			w.must(exec.Command("cp", "-a", dir+from, dir+to).Run())
+		}
+	}
+	w.start(s, s.members...)
+}
+
+func (w *world) copyDisks() {
+	w.stopApplications()
+	w.active.diskCopy = w.savepoint()
+	w.coldCopy("", ".copy")
+	w.startApplications()
+}
+
+func (w *world) restoreDisks() {
+	w.stopApplications()
+	w.coldCopy(".copy", "")
+	for _, topic := range topics {
+		w.ledger.rewind(topic, w.active.diskCopy.records)
+	}
+	w.ledger.renumber(jobs) // restore-emptied may have run since the copy
+	w.granted = slices.Clone(w.active.diskCopy.granted)
+	w.writeBacklog(w.active, optional) // the new history outgrows the old one
+	w.startApplications()
+}

@@ -1,0 +1,133 @@
+package procedures
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// mistake is something that goes wrong during a procedure.
+type mistake string
+
+const (
+	interrupt    mistake = "interrupt"     // the command is killed, and run again
+	repeat       mistake = "repeat"        // the command is run twice
+	crash        mistake = "crash"         // a broker is killed during the command
+	noWait       mistake = "no-wait"       // the operator continues without waiting
+	wrongCluster mistake = "wrong-cluster" // the command first goes to the other cluster
+	oddSetting   mistake = "odd-setting"   // one broker has a mistyped store prefix during the procedure
+	lostMount    mistake = "lost-mount"    // the store's mount point is empty during the procedure
+	straggler    mistake = "straggler"     // a producer is left behind at the source
+)
+
+// slips returns the mistakes that any command allows, and further ones.
+func slips(further ...mistake) []mistake { return append(further, interrupt, repeat, crash) }
+
+// perform runs a step. The operator corrects a mistaken environment only after the cluster has worked in it for a while.
+func (w *world) perform(s step) {
+	w.mistake = s.mistake
+	site := w.active
+	const rounds = 12 // two segments
+	switch s.mistake {
+	case oddSetting:
+		n := site.Node(int(w.inSync(site)[orders].Partitions[0].Replicas[0]))
+		mistyped := strings.TrimSuffix(storePrefix, "/")
+		w.restartNode(site, n, func() { w.edit(n, storePrefix, mistyped) })
+		w.inSync(site)
+		w.run(site, "elect --preferred")
+		s.run(w)
+		w.produceFor(rounds)
+		w.restartNode(site, n, func() { w.edit(n, mistyped, storePrefix) })
+		w.collectStrays(site, site.bucket())
+	case lostMount:
+		mount := w.unmount(site.store)
+		s.run(w)
+		w.produceFor(rounds)
+		hidden := mount()
+		w.collectStrays(site, hidden+"/prod/")
+	default:
+		s.run(w)
+	}
+	w.mistake = ""
+}
+
+// misconfigured reports whether the current mistake may keep the brokers from using the store.
+func (w *world) misconfigured() bool { return w.mistake == oddSetting || w.mistake == lostMount }
+
+// unmount leaves an empty directory in place of dir. Mounting it again hides what was written meanwhile.
+func (w *world) unmount(dir string) (mount func() (hidden string)) {
+	w.note("unmount %s", dir)
+	hidden, err := os.MkdirTemp(w.dir, "unmounted-")
+	w.must(err)
+	w.must(exchange(dir, hidden))
+	return func() string {
+		w.note("mount %s", dir)
+		w.must(exchange(dir, hidden))
+		return hidden
+	}
+}
+
+// alreadyDone matches the errors of a command whose interrupted run had completed.
+var alreadyDone = regexp.MustCompile(`(?i)already|is not a voter|does not exist|no mirror`)
+
+// change runs a procedure's decisive command, with the step's mistake.
+func (w *world) change(s *site, format string, args ...any) output {
+	line := fmt.Sprintf(format, args...)
+	delay := 20 * time.Millisecond << w.random.IntN(6)
+	switch w.mistake {
+	case noWait:
+		line = strings.Replace(line, " --wait", "", 1)
+	case wrongCluster:
+		if w.standby != nil {
+			other, mistaken := w.onOtherCluster(s, line)
+			w.runFor(other, mistaken, 10*time.Second)
+		}
+	case repeat:
+		out := w.run(s, "%s", line)
+		w.try(s, "%s", line) // it may be rejected, but must do no harm
+		return out
+	case interrupt:
+		return w.resume(s, line, w.runFor(s, line, delay))
+	case crash:
+		w.inSync(s)
+		n := pick(w.random, s.brokers())
+		w.note("kill -9 node %d of $%s %v into the next command", n.ID, s.name, delay)
+		w.print("tidemark " + commandLine(s, line))
+		done := make(chan output, 1)
+		go func() { done <- w.invoke(s, line, patience) }()
+		pause(w.ctx, delay)
+		n.Kill()
+		w.start(s, n)
+		out := <-done
+		w.inSync(s)
+		return w.resume(s, line, out)
+	}
+	return w.run(s, "%s", line)
+}
+
+func (w *world) runFor(s *site, line string, limit time.Duration) output {
+	w.print(fmt.Sprintf("timeout -s KILL %g tidemark %s", limit.Seconds(), commandLine(s, line)))
+	out := w.invoke(s, line, limit)
+	w.quote(out.text)
+	return out
+}
+
+// resume completes a command whose first run was disturbed.
+func (w *world) resume(s *site, line string, first output) output {
+	if first.err == nil {
+		return first
+	}
+	second := w.try(s, "%s", line)
+	if second.err == nil || alreadyDone.MatchString(second.text) {
+		return second
+	}
+	return w.run(s, "%s", line)
+}
+
+func exchange(a, b string) error {
+	return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)
+}

@@ -1,0 +1,168 @@
+package procedures
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// check applies the oracle to the cluster that the applications use.
+func (w *world) check() {
+	passed := w.ledger.nextID()
+	w.awaitProgress(passed, producer, classicGroup, consumerGroup, pipeline, shareGroup)
+	promised := w.ledger.snapshot()
+	read := w.read(w.active, topics...)
+	w.report(w.ledger.checkRecords(read, promised)...)
+	w.report(w.ledger.pin(read)...)
+	w.report(w.ledger.checkConsumer(classicGroup, read, passed)...)
+	w.report(w.ledger.checkConsumer(consumerGroup, read, passed)...)
+	w.report(w.ledger.checkPipeline(read, passed)...)
+	// A share group delivers out of order when a lock expires, and metadata reaches the brokers one by one.
+	var remaining []violation
+	_ = w.poll(w.settling, func() error {
+		remaining = slices.Concat(w.ledger.checkConsumer(shareGroup, read, passed), w.checkGrants(), w.checkTopics())
+		remaining = slices.DeleteFunc(remaining, w.ignores)
+		return unless(len(remaining) == 0, "violations remain")
+	})
+	w.report(remaining...)
+}
+
+// awaitProgress waits until the applications have processed a record with at least this ID in each partition.
+func (w *world) awaitProgress(id int, applications ...application) {
+	err := w.poll(patience, func() error {
+		for _, a := range applications {
+			for _, p := range a.partitions {
+				if !w.ledger.passed(a.name, p, id) {
+					last, _ := w.deployment.errors.Load(a.name)
+					return fmt.Errorf("%s makes no progress on %s; its last error: %v", a.name, p, last)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		w.abort(unavailable, "%v", err)
+	}
+}
+
+// traffic lets the applications do some rounds of work.
+func (w *world) traffic(rounds int) {
+	w.note("let the applications work")
+	for range rounds {
+		w.awaitProgress(w.ledger.nextID(), producer, pipeline)
+	}
+}
+
+// read consumes the topics with a new client, from their start to at least their current end.
+func (w *world) read(s *site, names ...string) (read logs) {
+	err := w.poll(patience, func() (err error) {
+		read, err = w.tryRead(s, names)
+		return err
+	})
+	if err != nil {
+		w.abort(unavailable, "a new consumer of $%s fails: %v", s.name, err)
+	}
+	return read
+}
+
+func (w *world) tryRead(s *site, names []string) (logs, error) {
+	ctx, cancel := context.WithTimeout(w.ctx, patience/2)
+	defer cancel()
+	cl := w.client(s, adminUser, kgo.ConsumeTopics(names...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	defer cl.Close()
+	starts, startErr := kadm.NewClient(cl).ListStartOffsets(ctx, names...)
+	ends, endErr := kadm.NewClient(cl).ListEndOffsets(ctx, names...)
+	if err := errors.Join(startErr, endErr, starts.Error(), ends.Error()); err != nil {
+		return nil, err
+	}
+	read, pending := logs{}, map[partition]int64{}
+	ends.Each(func(end kadm.ListedOffset) {
+		p := partition{end.Topic, end.Partition}
+		read[p] = nil
+		if starts[p.topic][p.index].Offset < end.Offset {
+			pending[p] = end.Offset
+		}
+	})
+	for len(pending) > 0 {
+		fetches := cl.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, fmt.Errorf("reading up to %v: %w", pending, err)
+		}
+		for _, r := range fetches.Records() {
+			p := partition{r.Topic, r.Partition}
+			if !r.Attrs.IsControl() {
+				read[p] = append(read[p], r)
+			}
+			if r.Offset+1 >= pending[p] {
+				delete(pending, p)
+			}
+		}
+	}
+	return read, nil
+}
+
+// checkGrants connects as each principal that ever had a grant.
+func (w *world) checkGrants() (found []violation) {
+	for i := range w.readers {
+		allowed, err := w.mayRead(w.active, reader(i))
+		granted := slices.Contains(w.granted, reader(i))
+		switch {
+		case err != nil:
+			found = append(found, violation{unavailable, fmt.Sprintf("User:%s: %v", reader(i), err)})
+		case allowed && !granted:
+			found = append(found, violation{revokedGrant, fmt.Sprintf("User:%s can read %s", reader(i), accounts)})
+		case granted && !allowed:
+			found = append(found, violation{lostGrant, fmt.Sprintf("User:%s cannot read %s", reader(i), accounts)})
+		}
+	}
+	return found
+}
+
+// mayRead queries the authorizer. A denied fetch would raise a finding, and so hide a wrong "All is well".
+func (w *world) mayRead(s *site, user string) (bool, error) {
+	cl := w.client(s, user)
+	defer cl.Close()
+	listed, err := kadm.NewClient(cl).ListTopics(kadm.WithAuthorizedOps(w.ctx), accounts)
+	return slices.Contains(listed[accounts].AuthorizedOperations, kadm.OpRead), errors.Join(err, listed.Error())
+}
+
+// checkTopics reports the topics that are less durable than they were created.
+func (w *world) checkTopics() (found []violation) {
+	admin := w.admin(w.active)
+	defer admin.Close()
+	listed, listErr := admin.ListTopicsWithInternal(w.ctx)
+	configs, configErr := admin.DescribeTopicConfigs(w.ctx, topics...)
+	if err := errors.Join(listErr, configErr); err != nil {
+		return []violation{{unavailable, err.Error()}}
+	}
+	listed.EachPartition(func(p kadm.PartitionDetail) {
+		if len(p.Replicas) < replicas {
+			found = append(found, violation{weakerTopic, fmt.Sprintf("%s-%d has the replicas %v", p.Topic, p.Partition, p.Replicas)})
+		}
+	})
+	for _, topic := range configs {
+		safe := map[string][]string{"min.insync.replicas": {"2"}, "unclean.leader.election.enable": {"false"},
+			"retention.ms": {retention, "-1"}, "retention.bytes": {"-1"}, "cleanup.policy": {cleanupPolicy(topic.Name)}}
+		if topic.Err != nil {
+			found = append(found, violation{unavailable, fmt.Sprintf("the configs of %s: %v", topic.Name, topic.Err)})
+		}
+		for _, c := range topic.Configs {
+			if safe[c.Key] != nil && !slices.Contains(safe[c.Key], c.MaybeValue()) {
+				found = append(found, violation{weakerTopic, fmt.Sprintf("%s has %s=%s", topic.Name, c.Key, c.MaybeValue())})
+			}
+		}
+	}
+	return found
+}
+
+// produceFor is traffic for times at which consumers may be blocked.
+func (w *world) produceFor(rounds int) {
+	w.note("let the producer work")
+	for range rounds {
+		w.awaitProgress(w.ledger.nextID(), producer)
+	}
+}

@@ -1,0 +1,63 @@
+package procedures
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/test/level"
+)
+
+// short are the sequences of the integration level.
+var short = []string{
+	"tier-enable replace-broker tier-disable move-leaders backup+interrupt restore",
+	"dedicated mirror drill switch+repeat failover",
+}
+
+// regressions violate the oracle with release 0.4.
+var regressions = map[string]string{
+	"default-replicas":  "dedicated auto-create",
+	"mistyped-prefix":   "tier-enable+odd-setting tier-evict",
+	"unmounted-store":   "tier-enable+lost-mount tier-evict",
+	"missing-objects":   "tier-enable lose-objects",
+	"disable-replaced":  "tier-enable replace-broker tier-disable move-leaders move-leaders",
+	"unnamed-loss":      "tier-enable tier-evict tier-unset",
+	"two-histories":     "tier-enable copy-disks auto-create restore-disks backup recover-bucket",
+	"backup-histories":  "copy-disks backup restore-disks backup restore",
+	"point-in-time":     "restore-until",
+	"backup-scope":      "backup backup-topic restore",
+	"offline-partition": "backup-partial restore",
+	"bucket-and-backup": "tier-enable backup recover-bucket",
+	"wrong-retention":   "restore-emptied",
+	"only-replica":      "recover-partition",
+	"share-positions":   "backup restore",
+	"runbook-drill":     "mirror promote failback promote failback failover",
+	"rehearsal":         "mirror drill failover",
+	"lagging-output":    "mirror failover-lagging",
+	"paused-output":     "mirror mirror-pause failover",
+	"restored-source":   "mirror copy-disks restore-disks promote",
+	"diverged-failover": "mirror copy-disks restore-disks failover",
+	"standby-replicas":  "dedicated mirror failover",
+	"revocation-undone": "mirror failover failback failover",
+}
+
+func TestSequences(t *testing.T) {
+	names := short
+	if level.IsLong() {
+		names = slices.Sorted(maps.Keys(regressions))
+	}
+	if *sequences != "" {
+		names = strings.Split(*sequences, ",")
+	}
+	c := supported(t)
+	for _, name := range names {
+		s, err := c.parse(cmp.Or(regressions[name], name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.seed = max(1, *seed)
+		verify(t, name, s)
+	}
+}
