@@ -19,6 +19,7 @@ import (
 func compareWithCluster(ctx context.Context, env command.Env, cmd *cobra.Command, f *client.Flags, b layout.Bucket,
 	topics ops.TieredSelection) error {
 	if !slices.ContainsFunc([]string{"bootstrap-server", "command-config"}, cmd.Flags().Changed) {
+		env.Warnf("a bucket alone does not show that its oldest or newest segments were removed; to check that, pass --bootstrap-server")
 		return nil
 	}
 	return f.WithAdmin(ctx, env, func(ctx context.Context, admin *ops.Admin) error {
