@@ -182,7 +182,8 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 		return res
 	}
 	old, storedRelax := withoutStoredRelax(withOwnRacks(t.img, r))
-	now, res := next(old)
+	requested := requestedTiering(r, old)
+	now, res := next(requested)
 	if res.Failed() {
 		return res
 	}
@@ -200,10 +201,10 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 		if res := c.defaults().CheckSystemTopicConfigs(t.img, r.Name, now); res.Failed() {
 			return res
 		}
-		if res := c.checkTiering(t.img, old, now); res.Failed() {
+		if res := c.checkTiering(t.img, requested, now); res.Failed() {
 			return res
 		}
-		if res := c.planDisabling(t, r.Name, old, now, copyBack); res.Failed() {
+		if res := c.planDisabling(t, r.Name, requested, now, copyBack); res.Failed() {
 			return res
 		}
 	}

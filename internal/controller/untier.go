@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"maps"
 	"slices"
+	"strings"
 
 	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
@@ -28,18 +30,48 @@ func (c *Core) decideTierReport(t *step, r *TierReport) *Result {
 	if topic == nil || !disabling || d.Request != r.Request {
 		return &Result{}
 	}
+	if d.CopyBack && restartedSinceRequest(t.img, d) {
+		d.Request, d.Done = t.offset(), nil
+	}
 	known := slices.Contains(d.Done, r.Broker)
 	if !known {
 		d.Done = append(d.Done, r.Broker)
 	}
 	switch {
 	case len(d.Awaited(topic)) == 0:
+		if d.CopyBack {
+			t.emit(configRecord(topicResource(topic.Name), remoteStorageConfig, new("false")))
+		}
 		t.emit(configRecord(topicResource(topic.Name), metadata.TierDisablingConfig, nil))
 		fenceIncompleteReplicas(t, topic, d)
 	case !known:
 		t.emit(configRecord(topicResource(topic.Name), metadata.TierDisablingConfig, new(d.String())))
 	}
 	return &Result{}
+}
+
+// restartedSinceRequest reports whether a broker that is done has registered after the request. It may have run 0.4
+// meanwhile, which applies local retention again, so the brokers must repeat their reports.
+func restartedSinceRequest(img *metadata.Image, d metadata.TierDisabling) bool {
+	return slices.ContainsFunc(d.Done, func(id model.BrokerID) bool {
+		b := img.Brokers[id]
+		return b == nil || model.Offset(b.Epoch) > d.Request
+	})
+}
+
+func copiesBack(configs map[string]string) bool {
+	return strings.HasPrefix(configs[metadata.TierDisablingConfig], metadata.CopyBack)
+}
+
+// requestedTiering returns the stored configs with the remote.storage.enable=false that a copy back defers.
+// Changes apply to that view, so that only an explicit true cancels the copy back.
+func requestedTiering(r metadata.Resource, stored map[string]string) map[string]string {
+	if r.Type != metadata.TopicResource || !copiesBack(stored) {
+		return stored
+	}
+	requested := maps.Clone(stored)
+	requested[remoteStorageConfig] = "false"
+	return requested
 }
 
 // fenceIncompleteReplicas starts a new leader epoch where a replica outside the ISR may still need the store. That rejects
@@ -87,6 +119,9 @@ func (c *Core) planDisabling(t *step, topic string, old, now map[string]string, 
 		} else if copyBack {
 			return fail(InvalidConfig, "Cannot copy the remote records back: %s.", why)
 		}
+	}
+	if copiesBack(now) { // 0.4 ignores the mark, and would drop the remote records of a topic that is not tiered
+		now[remoteStorageConfig] = "true"
 	}
 	return Result{}
 }

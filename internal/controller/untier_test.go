@@ -58,6 +58,26 @@ func TestDisablingWaitsForEveryElectableReplica(t *testing.T) {
 		t.Fatalf("after the reports for a cancelled request: %+v, %v", d, waiting)
 	}
 
+	set("segment.ms=3600000")
+	if stored := s.img.TopicConfig("t"); !copiesBack(stored) || !isTrue(stored[remoteStorageConfig]) {
+		t.Fatalf("the configs during a copy back are %v", stored)
+	}
+	set("tiered")
+	if _, waiting := s.img.TierDisabling("t"); waiting {
+		t.Fatal("the copy back was not cancelled")
+	}
+	set(disable + "mode=copy-back")
+	d, _ = s.img.TierDisabling("t")
+	report(d, 1, 2)
+	s.img.Brokers[1].Epoch = model.BrokerEpoch(d.Request + 2)
+	report(d, 3)
+	if d, _ := s.img.TierDisabling("t"); len(d.Done) != 1 {
+		t.Fatalf("the report of a restarted broker still counts: %+v", d)
+	}
+	set("tiered")
+	set(disable + "mode=copy-back")
+	d, _ = s.img.TierDisabling("t")
+
 	p := s.img.Topics.ByName["t"].Partitions[0]
 	p.ISR, p.ELR = p.Replicas[:1], p.Replicas[1:2]
 	epoch := p.LeaderEpoch

@@ -61,9 +61,11 @@ func ParseTierDisabling(value string) TierDisabling {
 }
 
 // TierDisabling reports whether a topic's tiered storage is being disabled.
+// During a copy back, the topic still has remote.storage.enable=true.
 func (img *Image) TierDisabling(topic string) (TierDisabling, bool) {
 	value, ok := img.TopicConfig(topic)[TierDisablingConfig]
-	if !ok || img.enablesTiering(topic) {
+	cancelled := img.enablesTiering(topic) && !strings.HasPrefix(value, CopyBack)
+	if !ok || cancelled {
 		return TierDisabling{}, false
 	}
 	return ParseTierDisabling(value), true
@@ -71,7 +73,10 @@ func (img *Image) TierDisabling(topic string) (TierDisabling, bool) {
 
 // DisablingTopics lists the topics whose tiered storage is being disabled, sorted.
 func (img *Image) DisablingTopics() []string {
-	return slices.DeleteFunc(img.TieredTopics(), img.enablesTiering)
+	return slices.DeleteFunc(img.TieredTopics(), func(topic string) bool {
+		_, disabling := img.TierDisabling(topic)
+		return !disabling
+	})
 }
 
 // Awaited lists the brokers that can be elected for a partition of t and are not done, sorted.

@@ -80,12 +80,13 @@ func (a *Admin) PlanTieringLoss(ctx context.Context, r ConfigResource, values ma
 		return loss
 	}
 	states := a.TierStates(ctx, r.name)
+	begins = begins && !states.Disabling() // the config stays true during a copy back
 	switch {
 	case begins && mode != nil: // a copy back
 		return loss
 	case begins:
 		loss.Unprotected = states.unprotected()
-	case mode == nil && states.Disabling():
+	case setsMode && mode == nil && states.Disabling():
 		loss.Unprotected = "the wait for the replicas is overridden"
 	default:
 		return nil

@@ -84,6 +84,12 @@ func TestRemovedObjectsAreReportedAndBlockACopyBack(t *testing.T) {
 
 	r.run("tiered", "disable", r.name, "--copy-back", "--yes")
 	awaitTierFinding(t, c, explain.CodeTierDisabling, "an object is missing")
+	r.run("config", "set", "--topic", r.name, "remote.storage.enable=true")
+	wait.Until(t, remoteStorePatience, "the copy back to be cancelled", func() bool {
+		return strings.Contains(r.run("tiered", "disable", r.name, "--dry-run"), "loses offsets")
+	})
+	r.run("tiered", "disable", r.name, "--copy-back", "--yes")
+	awaitTierFinding(t, c, explain.CodeTierDisabling, "an object is missing")
 	wantCommandError(t, "--yes", "tiered", "disable", r.name, "--force", "--bootstrap-server", c.Bootstrap())
 	r.wantNamedLoss(r.run("tiered", "disable", r.name, "--force", "--yes", "--wait"))
 	awaitEmptyStore(t, dir)
@@ -137,7 +143,7 @@ func TestDisablingKeepsTheLeadersLocalRecords(t *testing.T) {
 	r.consume(0)
 }
 
-// The copy back is interrupted by a lost mount and a kill. Its transactions span segments.
+// The copy back is interrupted by a lost mount, a kill and a downgrade. Its transactions span segments.
 func TestCopyBackOfABucketFromTheFourthRelease(t *testing.T) {
 	level.Integration(t)
 	dir, old := filepath.Join(t.TempDir(), "store"), cluster.BuildRelease(t, cluster.FourthRelease)
@@ -176,6 +182,9 @@ func TestCopyBackOfABucketFromTheFourthRelease(t *testing.T) {
 		check()
 	}
 
+	if out := cluster.Run(t, "", "tiered", "verify", dir); !strings.Contains(out, "oldest or newest segments") {
+		t.Errorf("verify does not name its limit:\n%s", out)
+	}
 	r.run("tiered", "verify", dir)
 	if err := os.Rename(dir, dir+".unmounted"); err != nil {
 		t.Fatal(err)
@@ -187,10 +196,13 @@ func TestCopyBackOfABucketFromTheFourthRelease(t *testing.T) {
 	if err := os.Rename(dir+".unmounted", dir); err != nil {
 		t.Fatal(err)
 	}
+	n.Program = old
 	n.Start()
 	n.WaitReady()
-	r.run("tiered", "disable", r.name, "--copy-back", "--yes", "--wait", "--timeout", "3m")
+	check()
+	restart(current)
 	awaitEmptyStore(t, dir)
+	r.run("tiered", "disable", r.name, "--copy-back", "--yes", "--wait", "--timeout", "3m")
 	check()
 	restart(old)
 	check()

@@ -104,7 +104,7 @@ func (d *disabling) plan(ctx context.Context, env command.Env, admin *ops.Admin)
 	if configs.Tiering == nil {
 		p.Apply = func() error { return nil }
 		p.Print = func(w io.Writer) error {
-			_, err := fmt.Fprintln(w, "The topic already has remote.storage.enable=false, so this command changes nothing.")
+			_, err := fmt.Fprintln(w, "Tiered storage is already disabled or being disabled, so this command changes nothing.")
 			return err
 		}
 		return p, nil
