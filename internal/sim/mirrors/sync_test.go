@@ -91,14 +91,6 @@ func (s *syncer) advance() {
 	}
 }
 
-// finishRound runs the current or the next round to its end, and reports whether it had no problem.
-func (s *syncer) finishRound() bool {
-	for s.advance(); !s.idle; {
-		s.advance()
-	}
-	return s.round.succeeded
-}
-
 // stepGroups follows every step.
 func (w *world) stepGroups() {
 	for _, c := range []*cluster{w.a, w.b} {
