@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // backupProcedures follow docs/operations/backup.md.
@@ -83,7 +85,7 @@ func (w *world) restoreBeside() {
 	s, name := w.active, fmt.Sprint("restored-", w.steps)
 	w.change(s, "backup restore %s --topic %s --rename %[2]s=%s --skip groups --suspend-retention --yes", s.backups(), invoices, name)
 	copied := logs{{invoices, 0}: w.read(s, name)[partition{name, 0}]}
-	w.report(w.ledger.checkRecords(copied, s.backup.records)...)
+	w.report(w.ledger.checkRecords(copied, s.backup.records, invoices)...)
 	w.run(s, "topics delete %s --yes", name)
 }
 
@@ -127,11 +129,16 @@ func (w *world) restoreCommand(from *site) string {
 
 // restored starts the applications on a cluster that got the named topics and the ACLs from a backup.
 func (w *world) restored(from savepoint, names ...string) {
-	listed := w.inSync(w.active)
+	var listed kadm.TopicDetails
+	err := w.poll(w.settling, func() error {
+		listed = w.inSync(w.active)
+		absent := slices.DeleteFunc(slices.Clone(names), listed.Has)
+		return unless(len(absent) == 0, "the restore has succeeded without the topics %v", absent)
+	})
+	if err != nil {
+		w.abort(lostRecord, "%v", err)
+	}
 	for _, topic := range names {
-		if !listed.Has(topic) {
-			w.abort(lostRecord, "the restore has succeeded without topic %s", topic)
-		}
 		w.ledger.rewind(topic, from.records)
 		w.ledger.renumber(topic)
 	}
@@ -158,11 +165,13 @@ func (w *world) restoreUntil() {
 	w.stopApplications()
 	w.writeBacklog(w.active, optional)
 	point, until := w.savepoint(), time.Now()
+	pause(w.ctx, 2*time.Millisecond) // timestamps are whole milliseconds, and the next record needs a later one
 	w.startApplications()
 	w.traffic(2)
 	w.run(w.active, "backup create %s", w.active.backups())
 	lost := w.replaceCluster("")
 	w.change(w.active, "%s --until %s --yes", w.restoreCommand(lost), until.UTC().Format(time.RFC3339Nano))
+	w.ledger.forbidAfter(point.records)
 	w.restored(point, topics...)
 }
 

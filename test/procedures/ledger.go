@@ -38,7 +38,7 @@ const (
 	optional  promise = iota // unacknowledged, or in a stated loss of the newest records; required once it is read
 	required                 // must be readable
 	deleted                  // in a stated deletion of the oldest records, so the work behind it is not repeated
-	forbidden                // aborted, or written during a drill
+	forbidden                // aborted, rejected, or written during a drill or after the point of a restore
 )
 
 const unknownOffset = -1
@@ -52,7 +52,8 @@ type entry struct {
 	promise    promise
 	offset     int64
 	toMarker   int64 // the distance to its transaction marker
-	acked      time.Time
+	acked      bool
+	confirmed  time.Time // when an acknowledgement or a read showed that it is committed
 }
 
 // ledger is the applications' history. It is safe for concurrent use.
@@ -107,7 +108,7 @@ func (l *ledger) acknowledge(records ...*kgo.Record) {
 	defer l.mu.Unlock()
 	for i, r := range records {
 		e := l.entries[idOf(r)]
-		e.offset, e.acked = r.Offset, time.Now()
+		e.offset, e.acked, e.confirmed = r.Offset, true, time.Now()
 		if e.promise == optional {
 			e.promise = required
 		}
@@ -180,6 +181,15 @@ func (l *ledger) rewind(topic string, to promises) {
 	})
 }
 
+// forbidAfter discards the records that were sent after a snapshot.
+func (l *ledger) forbidAfter(point promises) {
+	l.each(func(e *entry) {
+		if e.id >= len(point) {
+			e.promise = forbidden
+		}
+	})
+}
+
 // renumber lets the records of a topic have other offsets at the next read.
 func (l *ledger) renumber(topic string) {
 	l.each(func(e *entry) {
@@ -214,10 +224,24 @@ func (l *ledger) loseFrom(p partition, offset int64) {
 	})
 }
 
-// loseSince accepts the stated loss of the records that were acknowledged after a time.
-func (l *ledger) loseSince(p partition, since time.Time) {
+// lag is what a failover states about a partition beforehand.
+type lag struct {
+	copied   int64     // the mirror has the offsets below this one
+	from, to int64     // the plan lists the offsets [from, to) as not copied
+	since    time.Time // what the source received after this time may be missing too
+	aborts   bool      // the plan aborts open transactions
+}
+
+// loseLag accepts the loss of the records that are not copied, as far as the plan states it.
+func (l *ledger) loseLag(p partition, stated lag) {
 	l.each(func(e *entry) {
-		if e.partition == p && e.promise == required && e.acked.After(since) {
+		last := e.offset + e.toMarker
+		if e.partition != p || e.promise != required || last < stated.copied {
+			return
+		}
+		listed := last >= stated.from && e.offset < stated.to
+		aborted := stated.aborts && e.offset < stated.copied
+		if listed || aborted || e.confirmed.After(stated.since) {
 			e.promise = optional
 		}
 	})

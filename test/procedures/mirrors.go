@@ -1,11 +1,13 @@
 package procedures
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -145,12 +147,24 @@ func (w *world) switchOver() {
 	s := w.standby
 	w.repairMirror()
 	w.followWarnings(s, w.change(s, "mirrors switch %s --yes", s.mirror))
+	w.checkFenced(w.active)
 	if w.active.mirror == "" {
 		w.active.mirror = s.mirror
 	}
 	w.note("stop the applications")
 	w.deployment.stop(time.Second)
 	w.moveApplications()
+}
+
+// checkFenced requires the former writer to reject a write to each partition.
+func (w *world) checkFenced(s *site) {
+	w.note("produce a record to each partition of $%s", s.name)
+	for _, p := range partitions {
+		err := w.write(s, applicationUser, w.ledger.add(p, forbidden, 0))
+		if !errors.Is(err, kerr.PolicyViolation) {
+			w.abort(falseReport, "after the switch, a write to %s in $%s returns %v instead of POLICY_VIOLATION", p, s.name, err)
+		}
+	}
 }
 
 // cancelSwitch gives up a switch that waits for an open transaction.
@@ -224,26 +238,54 @@ func (w *world) failOverLagging() {
 	w.takeOver()
 }
 
-// takeOver fails over. The operator accepts the loss of what the mirror shows as not copied.
+// failoverPlan is what tidemark mirrors failover shows before its confirmation.
+type failoverPlan struct {
+	LagMs, OpenTransactions int64
+	GroupsAtRisk            []string
+	Lagging                 []struct {
+		Topic     string
+		Partition int32
+		From, To  int64
+	}
+}
+
+// fetchTransit allows for the age of a fetch response on a busy machine. A mirror counts its lag from the arrival.
+const fetchTransit = 2 * time.Second
+
+// lagOf returns what a plan that was requested at a time states about p.
+func (plan failoverPlan) lagOf(p partition, requested time.Time) lag {
+	stated := lag{since: requested.Add(-time.Duration(plan.LagMs)*time.Millisecond - fetchTransit), aborts: plan.OpenTransactions > 0}
+	for _, r := range plan.Lagging {
+		if r.Topic == p.topic && r.Partition == p.index {
+			stated.from, stated.to = r.From, r.To
+		}
+	}
+	return stated
+}
+
+// takeOver fails over. The operator accepts the loss that the plan states, except for what the mirror shows as copied.
 func (w *world) takeOver() {
 	s := w.standby
 	w.active.abandoned = w.ledger.snapshot()
 	asked := time.Now()
 	status := w.awaitMirror("what is copied", func(mirrorStatus) bool { return true })
+	var plan failoverPlan
+	w.preview(s, &plan, "mirrors failover "+s.mirror)
+	w.note("the plan states %+v", plan)
 	incomplete := w.state.mirror == paused
 	for _, topic := range status.Topics {
 		for _, copied := range topic.Partitions {
 			p := partition{topic.Topic, copied.Partition}
 			w.note("%s is copied up to offset %d", p, copied.HighWatermark)
-			w.ledger.loseFrom(p, copied.HighWatermark)
+			stated := plan.lagOf(p, asked)
+			stated.copied = copied.HighWatermark
+			w.ledger.loseLag(p, stated)
 			if otherHistory.MatchString(copied.Reason) { // its offsets say nothing about the source's records
 				incomplete = true
-				w.ledger.loseSince(p, asked.Add(-time.Duration(copied.LagMs)*time.Millisecond))
+				w.ledger.loseLag(p, lag{since: asked.Add(-time.Duration(min(copied.LagMs, plan.LagMs)) * time.Millisecond)})
 			}
 		}
 	}
-	var plan struct{ GroupsAtRisk []string }
-	w.preview(s, &plan, "mirrors failover "+s.mirror)
 	w.followWarnings(s, w.change(s, "mirrors failover %s --yes", s.mirror))
 	// Only paused and stopped partitions leave the consistent cut. Otherwise a warning does not excuse skipped input.
 	for _, a := range []application{classicGroup, consumerGroup, pipeline, shareGroup} {
@@ -280,6 +322,10 @@ func (w *world) failBack() {
 // deleteMirror gives up the former source.
 func (w *world) deleteMirror() {
 	w.change(w.active, "mirrors delete %s --yes", w.active.mirror)
+	w.await("the mirror is unknown", func() error {
+		out := w.invoke(w.active, "mirrors describe "+w.active.mirror, patience)
+		return unless(alreadyDone["mirrors delete"].MatchString(out.text), "mirrors describe shows %s", out.text)
+	})
 	w.active.mirror = ""
 	w.dropStandby()
 }

@@ -71,8 +71,18 @@ func (w *world) unmount(dir string) (mount func() (hidden string)) {
 	}
 }
 
-// alreadyDone matches the errors of a command whose interrupted run had completed.
-var alreadyDone = regexp.MustCompile(`(?i)already|is not a voter|does not exist|no mirror`)
+// alreadyDone has the commands that may fail when they are repeated, with that error. Their procedures check the effect.
+var alreadyDone = map[string]*regexp.Regexp{
+	"quorum add":     regexp.MustCompile(`node \d+ is already a voter`),
+	"quorum remove":  regexp.MustCompile(`node \d+ .*is not a voter`),
+	"mirrors delete": regexp.MustCompile(`unknown mirror \w+|Mirror \w+ does not exist`),
+}
+
+// completedEarlier reports whether an error means that the disturbed run of the command had completed.
+func (w *world) completedEarlier(command, message string) bool {
+	disturbed := w.mistake == interrupt || w.mistake == crash
+	return disturbed && alreadyDone[command] != nil && alreadyDone[command].MatchString(message)
+}
 
 // change runs a procedure's decisive command, with the step's mistake.
 func (w *world) change(s *site, format string, args ...any) output {
@@ -120,10 +130,6 @@ func (w *world) runFor(s *site, line string, limit time.Duration) output {
 func (w *world) resume(s *site, line string, first output) output {
 	if first.err == nil {
 		return first
-	}
-	second := w.try(s, "%s", line)
-	if second.err == nil || alreadyDone.MatchString(second.text) {
-		return second
 	}
 	return w.run(s, "%s", line)
 }

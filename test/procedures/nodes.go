@@ -185,7 +185,7 @@ func (w *world) addBroker() {
 		fmt.Sprintf("listeners=PLAINTEXT://%s,EXTERNAL://%s", cluster.Loopback(ports[0]), cluster.Loopback(ports[1])))...)
 	w.note("format and start broker %d", n.ID)
 	n.Client, n.External = ports[0], ports[1]
-	n.Expect(loggedErrors)
+	n.Expect(overload)
 	n.WaitReady()
 	s.members = append(s.members, n)
 	w.change(s, "rebalance --yes --wait")

@@ -16,7 +16,7 @@ func (w *world) check() {
 	w.awaitProgress(passed, producer, classicGroup, consumerGroup, pipeline, shareGroup)
 	promised := w.ledger.snapshot()
 	read := w.read(w.active, topics...)
-	w.report(w.ledger.checkRecords(read, promised)...)
+	w.report(w.ledger.checkRecords(read, promised, topics...)...)
 	w.report(w.ledger.pin(read)...)
 	w.report(w.ledger.checkConsumer(classicGroup, read, passed)...)
 	w.report(w.ledger.checkConsumer(consumerGroup, read, passed)...)
@@ -26,6 +26,9 @@ func (w *world) check() {
 	_ = w.poll(w.settling, func() error {
 		remaining = slices.Concat(w.ledger.checkConsumer(shareGroup, read, passed), w.checkGrants(), w.checkTopics())
 		remaining = slices.DeleteFunc(remaining, w.ignores)
+		if len(w.planted) > 0 {
+			return unless(len(missing(w.planted, slices.Concat(w.violations, remaining))) == 0, "planted faults are not visible")
+		}
 		return unless(len(remaining) == 0, "violations remain")
 	})
 	w.report(remaining...)

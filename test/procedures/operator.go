@@ -101,6 +101,9 @@ var (
 	warnings = regexp.MustCompile(`(?m)^warning: .*`)
 	// temporary matches the errors that ask for patience.
 	temporary = regexp.MustCompile(`(?i)\b(again|retry|wait|yet|in progress|members?|consumers|timed out|not respond)\b`)
+	// verification matches the commands whose failure is a result, which a later success must not hide.
+	verification = regexp.MustCompile(`^\w+ (verify|drill) `)
+	panicked     = regexp.MustCompile(`(?m)^(panic|fatal error): `)
 	// advisedCommand matches the mirror commands that repair something. Messages may leave out the mirror's name.
 	advisedCommand = regexp.MustCompile(`tidemark mirrors (resume|revert)(?: dr| back)?((?: --(?:truncate|rebuild|discard-unsaved))*)`)
 	// advisedFlags are added to a command whose error names them. The oracle does not take them for consent to a loss.
@@ -114,19 +117,27 @@ func (w *world) run(s *site, format string, args ...any) output {
 
 // insist is run. followed lists the advice that led to this command, which is not taken twice.
 func (w *world) insist(s *site, line string, followed []string) output {
-	for deadline := time.Now().Add(patience); ; {
+	command := strings.Join(strings.Fields(line)[:2], " ")
+	var firstFailure time.Time
+	for {
 		out := w.try(s, "%s", line)
 		if out.err == nil {
 			return out
 		}
+		if firstFailure.IsZero() {
+			firstFailure = time.Now()
+		}
 		message := out.text[max(0, strings.LastIndex(out.text, "tidemark: ")):]
 		repair := repairFor(s, message)
 		flag := slices.IndexFunc(advisedFlags, func(flag string) bool {
-			command := strings.Join(strings.Fields(line)[:2], " ")
 			return strings.Contains(message, flag) && !strings.Contains(line, flag) && s.ifSupported(command, flag) != ""
 		})
 		const elsewhere = "on the other cluster"
 		switch {
+		case panicked.MatchString(out.text):
+			w.abort(brokenRun, "tidemark %s: %s", commandLine(s, line), out.text)
+		case w.completedEarlier(command, message):
+			return out
 		case flag >= 0:
 			line += " " + advisedFlags[flag]
 		case advisedACL.MatchString(message) && !slices.Contains(followed, message):
@@ -143,12 +154,23 @@ func (w *world) insist(s *site, line string, followed []string) output {
 			out = w.insist(s, line, followed)
 			w.startApplications()
 			return out
-		case temporary.MatchString(message) && time.Now().Before(deadline) && w.ctx.Err() == nil:
+		case time.Since(firstFailure) < w.retryPeriod(line, message) && w.ctx.Err() == nil:
 			pause(w.ctx, 2*time.Second)
 		default:
 			w.abort(deadEnd, "tidemark %s: %v: %s", commandLine(s, line), out.err, strings.TrimSpace(message))
 		}
 	}
+}
+
+// retryPeriod is how long an error must persist to be a dead end. Stale metadata can cause an error of any wording.
+func (w *world) retryPeriod(line, message string) time.Duration {
+	switch {
+	case temporary.MatchString(message):
+		return patience
+	case verification.MatchString(line):
+		return 0
+	}
+	return w.settling
 }
 
 // repairFor returns the command that a message advises, or nothing.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -36,6 +38,13 @@ func (v violation) String() string { return string(v.rule) + ": " + v.text }
 // harmsApplications distinguishes the state of a cluster from the behaviour of a command.
 func (v violation) harmsApplications() bool {
 	return v.rule != deadEnd && v.rule != falseReport && v.rule != brokenRun
+}
+
+// missing returns the prefixes that no violation begins with.
+func missing(prefixes []string, found []violation) []string {
+	return slices.DeleteFunc(slices.Clone(prefixes), func(prefix string) bool {
+		return slices.ContainsFunc(found, func(v violation) bool { return strings.HasPrefix(v.String(), prefix) })
+	})
 }
 
 // tally collects the offsets that each violation affects.
@@ -78,8 +87,8 @@ func (l *ledger) entryOf(p partition, r *kgo.Record) *entry {
 	return e
 }
 
-// checkRecords compares the partitions in read with what was promised before the read began.
-func (l *ledger) checkRecords(read logs, promised promises) []violation {
+// checkRecords compares the named topics with what was promised before the read began.
+func (l *ledger) checkRecords(read logs, promised promises, names ...string) []violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	found, present := tally{}, map[int]bool{}
@@ -95,7 +104,7 @@ func (l *ledger) checkRecords(read logs, promised promises) []violation {
 				found.add(abortedVisible, p, r.Offset, "aborted or discarded, but readable")
 			case present[e.id]:
 				found.add(wrongRecord, p, r.Offset, "duplicated")
-			case e.acked.IsZero(): // the request of a closed client can arrive late
+			case !e.acked: // the request of a closed client can arrive late
 			case e.id < previous:
 				found.add(wrongRecord, p, r.Offset, "out of order")
 			default:
@@ -104,13 +113,16 @@ func (l *ledger) checkRecords(read logs, promised promises) []violation {
 			present[e.id] = true
 		}
 	}
-	newest := map[string]int{} // compaction may remove the other versions of a key
+	// Only a committed version lets compaction remove the earlier ones. It may have been acknowledged during the read.
+	newest := map[string]int{}
 	for _, e := range l.entries {
-		newest[e.key] = e.id
+		if e.promise == required || (present[e.id] && e.promise != forbidden) {
+			newest[e.key] = e.id
+		}
 	}
 	for _, e := range l.entries {
-		_, wasRead := read[e.partition]
-		if wasRead && promised.of(e.id) == required && newest[e.key] == e.id && !present[e.id] {
+		superseded := newest[e.key] > e.id
+		if slices.Contains(names, e.topic) && promised.of(e.id) == required && !superseded && !present[e.id] {
 			found.add(lostRecord, e.partition, e.offset, "acknowledged, but missing")
 		}
 	}
@@ -133,7 +145,7 @@ func (l *ledger) pin(read logs) []violation {
 			}
 			e.offset = r.Offset
 			if e.promise == optional {
-				e.promise = required
+				e.promise, e.confirmed = required, time.Now()
 			}
 		}
 	}

@@ -103,7 +103,8 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestPairs continues where the last run with the same binary has ended.
+// TestPairs continues where the last run with the same binary has ended. With -minutes, as in make procedures, it
+// fails until every pair has passed. That takes hours, so the long level runs a sample.
 func TestPairs(t *testing.T) {
 	level.Long(t)
 	c := supported(t)
@@ -134,6 +135,11 @@ func TestPairs(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d pairs have passed with this binary; they are listed in %s", done, total, path)
+	sample := true
+	flag.Visit(func(f *flag.Flag) { sample = sample && f.Name != "minutes" })
+	if done < total && !sample {
+		t.Errorf("%d pairs have not passed; to continue, run make procedures PAIRS=1 again", total-done)
+	}
 }
 
 func progressFile(t *testing.T) string {

@@ -10,10 +10,10 @@ import (
 	"tidemark/test/level"
 )
 
-// short are the sequences of the integration level.
+// short are the sequences of the integration level. None runs more than six nodes at a time.
 var short = []string{
-	"tier-enable replace-broker tier-disable move-leaders backup+interrupt restore",
-	"dedicated mirror drill switch+repeat failover",
+	"dedicated tier-enable replace-broker tier-disable move-leaders backup+interrupt restore",
+	"mirror drill switch+repeat failover",
 }
 
 // regressions violate the oracle with release 0.4.
@@ -21,7 +21,7 @@ var regressions = map[string]string{
 	"default-replicas":  "dedicated auto-create",
 	"mistyped-prefix":   "tier-enable+odd-setting tier-evict",
 	"unmounted-store":   "tier-enable+lost-mount tier-evict",
-	"missing-objects":   "tier-enable lose-objects",
+	"missing-objects":   "tier-enable lose-objects tier-evict lose-objects",
 	"disable-replaced":  "tier-enable replace-broker tier-disable move-leaders move-leaders",
 	"unnamed-loss":      "tier-enable tier-evict tier-unset",
 	"two-histories":     "tier-enable copy-disks auto-create restore-disks backup recover-bucket",
@@ -46,7 +46,7 @@ var regressions = map[string]string{
 func TestSequences(t *testing.T) {
 	names := short
 	if level.IsLong() {
-		names = slices.Sorted(maps.Keys(regressions))
+		names = append(slices.Sorted(maps.Keys(regressions)), "dedicated mirror drill switch+repeat failover")
 	}
 	if *sequences != "" {
 		names = strings.Split(*sequences, ",")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
@@ -73,6 +74,7 @@ func (s *site) settings() []string {
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:" + adminUser,
 		"remote.log.storage.system.enable=true", "rsm.config.storage.root=" + s.store, storePrefix,
 		"remote.log.manager.task.interval.ms=500", "remote.log.manager.task.retry.backoff.max.ms=1000",
+		"tidemark.remote.storage.audit.interval.ms=3000",
 		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
 		"rlmm.config.remote.log.metadata.topic.num.partitions=1", "tidemark.log.dir.reserve.bytes=0",
 		"log.initial.task.delay.ms=0", "log.retention.check.interval.ms=500", "log.cleaner.backoff.ms=2000",
@@ -107,7 +109,7 @@ func (w *world) newSite(store string) *site {
 		}
 	}
 	s.Cluster = cluster.New(w, options)
-	s.Expect(loggedErrors)
+	s.Expect(overload)
 	s.members = slices.Clone(s.Nodes)
 	for _, n := range s.members {
 		if n.Client == 0 { // operators take this for a broker's setting
@@ -118,8 +120,8 @@ func (w *world) newSite(store string) *site {
 	return s
 }
 
-// loggedErrors are left to the oracle, because mistakes cause them. A panic still fails the run.
-const loggedErrors cluster.Fault = `ERROR|FATAL|WARN|INFO`
+// overload is what a busy machine makes a node log. A procedure declares any other error that it causes.
+const overload = cluster.DiskStall + "|" + cluster.CutOff
 
 func (s *site) bucket() string  { return filepath.Join(s.store, "prod") }
 func (s *site) backups() string { return filepath.Join(s.dir, "backups") }
@@ -256,18 +258,40 @@ func (w *world) loseSite() {
 	w.deployment.stop(0)
 }
 
-// inSync is the manual's in_sync. It returns the topics.
+// inSync is the manual's in_sync. It returns the topics once all brokers agree on them, because one response can be stale.
 func (w *world) inSync(s *site) (listed kadm.TopicDetails) {
-	admin := w.admin(s)
-	defer admin.Close()
-	w.await("$"+s.name+" has no under-replicated partition", func() (err error) {
-		listed, err = admin.ListTopicsWithInternal(w.ctx)
-		listed.EachPartition(func(p kadm.PartitionDetail) {
-			if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
-				err = fmt.Errorf("%s-%d has leader %d, replicas %v and ISR %v", p.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
+	cl := w.client(s, adminUser)
+	defer cl.Close()
+	w.await("$"+s.name+" has no under-replicated partition", func() error {
+		metadata, err := kadm.NewClient(cl).Metadata(w.ctx)
+		if err != nil {
+			return err
+		}
+		listed = metadata.Topics
+		for _, id := range metadata.Brokers.NodeIDs() {
+			if err := w.confirmInSync(cl.Broker(int(id)), listed); err != nil {
+				return fmt.Errorf("broker %d: %w", id, err)
 			}
-		})
-		return err
+		}
+		return unless(len(metadata.Brokers) >= replicas, "the live brokers are %v", metadata.Brokers.NodeIDs())
 	})
 	return listed
+}
+
+// confirmInSync returns an error unless a broker has the listed leaders and replicas, and full ISRs.
+func (w *world) confirmInSync(broker *kgo.Broker, listed kadm.TopicDetails) error {
+	response, err := kmsg.NewPtrMetadataRequest().RequestWith(w.ctx, broker)
+	if err != nil {
+		return err
+	}
+	for _, topic := range response.Topics {
+		for _, p := range topic.Partitions {
+			other := listed[*topic.Topic].Partitions[p.Partition]
+			agrees := p.Leader == other.Leader && slices.Equal(p.Replicas, other.Replicas)
+			if !agrees || p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
+				return fmt.Errorf("%s-%d has leader %d, replicas %v and ISR %v", *topic.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
+			}
+		}
+	}
+	return unless(len(response.Topics) == len(listed), "it has %d topics instead of %d", len(response.Topics), len(listed))
 }

@@ -5,8 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+
+	"tidemark/test/cluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -92,14 +95,16 @@ func (w *world) evict() {
 
 var statedLoss = regexp.MustCompile(`Partition (\d+) loses offsets \d+ to (\d+)`)
 
-// acceptStatedLoss reads the plan that a command prints before its confirmation.
-func (w *world) acceptStatedLoss(topic string, out output) {
-	for _, match := range statedLoss.FindAllStringSubmatch(out.text, -1) {
+// statedStarts returns the new log start offsets of the partitions that lose records according to a command's plan.
+func (w *world) statedStarts(topic, line string) map[partition]int64 {
+	starts := map[partition]int64{}
+	for _, match := range statedLoss.FindAllStringSubmatch(w.run(w.active, "%s --dry-run", line).text, -1) {
 		w.quote(match[0])
 		index, _ := strconv.ParseInt(match[1], 10, 32)
 		last, _ := strconv.ParseInt(match[2], 10, 64)
-		w.ledger.deleteBefore(partition{topic, int32(index)}, last+1)
+		starts[partition{topic, int32(index)}] = last + 1
 	}
+	return starts
 }
 
 // stopUploads also stops the local deletion, so the ranges that commands show afterwards are final.
@@ -111,15 +116,18 @@ func (w *world) stopUploads() {
 	w.traffic(2)
 }
 
-// disableTiering uses Kafka's configs. The operator expects to keep what topics describe shows as local.
+// disableTiering uses Kafka's configs. The operator expects to lose only what the command names, and nothing
+// that topics describe shows as local.
 func (w *world) disableTiering() {
 	w.stopUploads()
 	for _, topic := range tieredTopics {
+		line := "topics alter " + topic + " --config remote.storage.enable=false --config remote.log.delete.on.disable=true"
+		stated := w.statedStarts(topic, line)
 		for p, t := range w.awaitTiers(topic, "the local offsets", func(tiers) bool { return true }) {
 			w.note("%s is local from offset %d", p, t.LocalStart)
-			w.ledger.deleteBefore(p, t.LocalStart)
+			w.ledger.deleteBefore(p, min(stated[p], t.LocalStart))
 		}
-		w.change(w.active, "topics alter %s --config remote.storage.enable=false --config remote.log.delete.on.disable=true --yes", topic)
+		w.change(w.active, "%s --yes", line)
 	}
 }
 
@@ -128,8 +136,11 @@ func (w *world) unsetTiering() {
 	w.stopUploads()
 	for _, topic := range tieredTopics {
 		w.run(w.active, "topics alter %s --config remote.log.delete.on.disable=true --yes", topic)
-		w.acceptStatedLoss(topic, w.run(w.active, "topics alter %s --unset-config remote.storage.enable --dry-run", topic))
-		w.change(w.active, "topics alter %s --unset-config remote.storage.enable --yes", topic)
+		line := "topics alter " + topic + " --unset-config remote.storage.enable"
+		for p, start := range w.statedStarts(topic, line) {
+			w.ledger.deleteBefore(p, start)
+		}
+		w.change(w.active, "%s --yes", line)
 	}
 }
 
@@ -159,15 +170,35 @@ func (w *world) loseObjects() {
 			removed = append(removed, object)
 		}
 	}
-	verified := w.try(s, "tiered verify %s %s", s.bucket(), s.ifSupported("tiered verify", "--bootstrap-server $"+s.name))
-	if verified.err == nil {
+	verify := fmt.Sprintf("tiered verify %s %s", s.bucket(), s.ifSupported("tiered verify", "--bootstrap-server $"+s.name))
+	verified := w.try(s, "%s", verify)
+	if verified.err == nil && !uploadedAgain(removed) {
 		w.report(violation{falseReport, "tiered verify succeeds although objects are missing"})
+	}
+	// The consumers are at the log end, so the brokers' audit has to notice the loss. A leader with a local copy repairs it.
+	err = w.poll(patience, func() error {
+		if uploadedAgain(removed) && w.try(s, "%s", verify).err == nil {
+			return nil
+		}
+		return w.reports(s, "TIER_OBJECT_LOST")
+	})
+	if err != nil {
+		w.report(violation{falseReport, "objects are missing, but " + err.Error()})
 	}
 	w.note("restore the objects")
 	for _, object := range removed {
 		w.must(os.MkdirAll(filepath.Dir(object), 0o755))
 		w.must(os.Rename(filepath.Join(versions, filepath.Base(object)), object))
 	}
+}
+
+// uploadedAgain reports whether the store has a segment that begins no later than a removed one. Names begin with the padded offset.
+func uploadedAgain(removed []string) bool {
+	baseOffset := func(object string) string { return strings.Split(filepath.Base(object), "-")[0] }
+	return slices.ContainsFunc(removed, func(object string) bool {
+		segments, _ := filepath.Glob(filepath.Join(filepath.Dir(object), "*.log")) // sorted
+		return filepath.Ext(object) == ".log" && len(segments) > 0 && baseOffset(segments[0]) <= baseOffset(object)
+	})
 }
 
 // recoverPartition loses the disk of a partition's only replica, after all its records were uploaded.
@@ -180,10 +211,11 @@ func (w *world) recoverPartition() {
 	w.must(w.write(s, adminUser, records...))
 	w.ledger.acknowledge(records...)
 	w.awaitTiers(p.topic, "no upload lag", func(t tiers) bool { return t.RemoteEnd == int64(len(records)) })
+	s.Expect(cluster.RecordLoss)
 	w.replaceDisk(w.leader(s, p.topic))
 	w.change(s, "tiered recover %s --topic %s --yes", s.bucket(), p.topic)
 	w.inSync(s)
-	w.report(w.ledger.checkRecords(w.read(s, p.topic), w.ledger.snapshot())...)
+	w.report(w.ledger.checkRecords(w.read(s, p.topic), w.ledger.snapshot(), p.topic)...)
 	w.run(s, "topics delete %s --yes", p.topic)
 }
 

@@ -29,6 +29,7 @@ type world struct {
 	ctx      context.Context
 	cleanups []func()
 	settling time.Duration // how long a redelivery or a metadata change may take
+	planted  []string      // the beginnings of violations that a check waits for
 
 	layout  layout
 	state   state // before the current step
