@@ -153,6 +153,10 @@ func TestStraysOfSwappedLogDirsAreRestored(t *testing.T) {
 	want := writeCommittedAndAborted(t, c.Bootstrap(), "orders")
 	stopAll()
 	startAll("b", "a")
+	wait.Until(t, time.Minute, "both replicas of each node to be strays", func() bool { // that release can be ready earlier
+		strays, _ := filepath.Glob(filepath.Join(c.Dir, "*", "[ab]", "*-stray"))
+		return len(strays) == 2*len(c.Nodes)
+	})
 	stopAll()
 	for _, n := range c.Nodes {
 		n.Program = cluster.Binary(t)
