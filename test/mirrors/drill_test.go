@@ -239,6 +239,10 @@ func TestClientsOnTheStandby(t *testing.T) {
 	west.follow("dr", east, "orders")
 	consumer := connect(t, west.addr, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
 	west.await("dr", "the member", func(m *report.Mirror) bool { return len(m.Sync.Notes) > 0 })
+	plan, err := west.command("mirrors", "promote", "dr", "--dry-run").CombinedOutput()
+	if err != nil || !strings.Contains(string(plan), "may repeat or skip records: billing") {
+		t.Errorf("the promotion does not name the group: %v\n%s", err, plan)
+	}
 	west.rejects("group billing", "switch", "dr", "--yes", "--timeout", "1s")
 	west.mirrors("failover", "dr", "--yes")
 	west.rejects("group billing has members", "revert", "dr", "--yes")

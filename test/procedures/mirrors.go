@@ -2,6 +2,7 @@ package procedures
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -196,6 +197,14 @@ func (w *world) promote() {
 		w.try(s, "acls delete %s", denial) // the operator may have removed it on advice
 		s.denied = false
 	}
+	// The warning advises this wait. A restarted cluster keeps its former members until their sessions expire.
+	w.await("the promotion's plan names no group with members in the standby", func() error {
+		plan := w.invoke(s, "mirrors promote "+s.mirror+" --dry-run", patience)
+		if strings.Contains(plan.text, "have members in this cluster") {
+			return fmt.Errorf("the plan warns: %s", plan.text)
+		}
+		return nil
+	})
 	w.change(s, "mirrors promote %s --yes --wait", s.mirror)
 	if w.mistake == straggler {
 		w.writeLate(source, s)
