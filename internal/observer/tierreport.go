@@ -8,6 +8,8 @@ import (
 	"tidemark/internal/tier"
 )
 
+var _ tierController = (*peer.Conn)(nil)
+
 type tierController interface {
 	ReportTier(ctx context.Context, from model.BrokerID, epoch model.BrokerEpoch, r tier.Report) (peer.Code, error)
 }
