@@ -7,8 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"time"
 
 	"tidemark/internal/acl"
@@ -36,16 +34,6 @@ type DevNode struct {
 	ID    int    `json:"id"`
 	Rack  string `json:"rack"`
 	State string `json:"state"` // running, paused or stopped
-}
-
-// AtSocket calls use with a short alias of path, because a Unix socket's address has at most 107 bytes.
-func AtSocket[T any](path string, use func(alias string) (T, error)) (result T, err error) {
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return result, err
-	}
-	defer dir.Close()
-	return use(fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)))
 }
 
 func (c *call) dev(none) (DevState, error) {

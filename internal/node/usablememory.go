@@ -10,8 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"golang.org/x/sys/unix"
-
 	"tidemark/internal/budget"
 )
 
@@ -29,11 +27,7 @@ func LimitHeap() {
 
 // usableMemory returns the smallest of physical memory, the cgroup limits and GOMEMLIMIT.
 func usableMemory() int64 {
-	least := int64(math.MaxInt64)
-	var info unix.Sysinfo_t
-	if unix.Sysinfo(&info) == nil {
-		least = int64(info.Totalram) * int64(info.Unit)
-	}
+	least := physicalMemory()
 	if n := debug.SetMemoryLimit(-1); n > 0 && n != ownHeapLimit.Load() {
 		least = min(least, n)
 	}

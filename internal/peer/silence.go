@@ -4,8 +4,6 @@ import (
 	"math"
 	"net"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // SilenceLimit is the default time for which a peer's host may acknowledge nothing. Its kernel acknowledges
@@ -28,16 +26,6 @@ func limitSilence(tc *net.TCPConn, limit time.Duration) {
 	_ = tc.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval,
 		Count: keepAliveCount(limit)})
 	swapUserTimeout(tc, int(min(limit.Milliseconds(), math.MaxInt32)))
-}
-
-func swapUserTimeout(tc *net.TCPConn, millis int) (before int) {
-	if raw, err := tc.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			before, _ = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, millis)
-		})
-	}
-	return before
 }
 
 // fitsReceiveBuffer is a request size that a peer's kernel takes although its process does not read.

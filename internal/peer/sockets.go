@@ -5,8 +5,6 @@ import (
 	"net"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // TCPInfo is the kernel's view of one connection.
@@ -16,24 +14,6 @@ type TCPInfo struct {
 	MinRTT                  time.Duration // excludes delayed acknowledgements, unlike the smoothed RTT
 	Received                uint64        // bytes
 	SinceReceive, SinceSend time.Duration // of data
-}
-
-// ReadTCPInfo returns false if the connection is closed.
-func ReadTCPInfo(tc *net.TCPConn) (out TCPInfo, ok bool) {
-	raw, err := tc.SyscallConn()
-	if err != nil {
-		return out, false
-	}
-	_ = raw.Control(func(fd uintptr) { // ok stays false for a closed socket
-		i, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		if ok = err == nil; ok {
-			out = TCPInfo{Segments: i.Data_segs_out, Retransmitted: i.Total_retrans, Unacknowledged: i.Retransmits > 0,
-				MinRTT: time.Duration(i.Min_rtt) * time.Microsecond, Received: i.Bytes_received,
-				SinceReceive: time.Duration(i.Last_data_recv) * time.Millisecond,
-				SinceSend:    time.Duration(i.Last_data_sent) * time.Millisecond}
-		}
-	})
-	return out, ok
 }
 
 // Traffic is what the connections to one address did between two calls of Sockets.Sample.

@@ -1,10 +1,8 @@
+//go:build !portable
+
 package server
 
-import (
-	"time"
-
-	"golang.org/x/sys/unix"
-)
+import "golang.org/x/sys/unix"
 
 // retransmits asks the kernel how often in a row it has sent the same bytes again.
 func (s *rawSocket) retransmits() int {
@@ -39,4 +37,12 @@ func (s *rawSocket) left() (gone bool) {
 	return gone
 }
 
-func (s *rawSocket) fileTime() time.Duration { return s.w.took }
+const (
+	hasSendfile = true
+	moreFollows = unix.MSG_MORE | unix.MSG_NOSIGNAL // flags of sendmsg
+)
+
+// reportQueueLength enables TCP_INQ. Without it, only EAGAIN reveals an empty queue.
+func reportQueueLength(fd uintptr) {
+	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_INQ, 1)
+}

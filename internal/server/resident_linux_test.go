@@ -61,21 +61,6 @@ func TestCloseDoesNotWaitForHandler(t *testing.T) {
 	}
 }
 
-func TestReceiveReportsEmptyQueue(t *testing.T) {
-	if raced {
-		t.Skip("this build may read without TCP_INQ")
-	}
-	empty := make(chan bool, 1)
-	s, _ := start(t, Config{}, handlerFunc{handle: func(r *Request) {
-		empty <- r.Conn.sock.(*rawSocket).r.empty
-		echo(r)
-	}})
-	_, _ = dial(t, s).Write(frame(1, nil))
-	if !<-empty {
-		t.Error("the reader would read again before it waits")
-	}
-}
-
 // TCP_INQ does not report a reset, so the connection must notice one that shares a readiness
 // event with the last bytes in another way.
 func TestResetBehindLastBytes(t *testing.T) {

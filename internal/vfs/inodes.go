@@ -28,10 +28,6 @@ func (*osFS) freeInodes(dir string) (free, total uint64, err error) {
 	return st.Ffree, st.Files, err
 }
 
-func (*osFS) holdInode(dir string) (io.Closer, error) {
-	return openFile(dir, unix.O_TMPFILE|unix.O_RDWR)
-}
-
 func (m *Monitor) freeInodes(dir string) (free, total uint64, err error) {
 	if i, ok := m.FS.(inodeFS); ok {
 		defer m.end(m.beginAt(dir, opStatfs))

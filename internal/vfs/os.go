@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -55,13 +54,6 @@ func (*osFS) DiskFree(dir string) (free, total uint64, err error) {
 	}
 	free, total = spaceOf(&st)
 	return free, total, nil
-}
-
-// spaceOf counts in the unit of the system's answer, f_frsize. f_bsize is only the size
-// in which the file system likes to be written to: on some 256 times as much.
-func spaceOf(st *unix.Statfs_t) (free, total uint64) {
-	size := uint64(cmp.Or(st.Frsize, st.Bsize))
-	return st.Bavail * size, st.Blocks * size
 }
 
 func (o *osFS) Lock(name string) (io.Closer, error) {
@@ -205,39 +197,8 @@ func (f *osFile) Sync() error {
 		return err
 	}
 	defer f.release()
-	if err := insistent(func() error { return unix.Fdatasync(f.fd) }); err != nil {
+	if err := insistent(func() error { return syncData(f.fd) }); err != nil {
 		return pathError("fdatasync", f.name, err)
-	}
-	return nil
-}
-
-func (f *osFile) StartWriteBack(off, n int64) error {
-	return f.syncRange(off, n, unix.SYNC_FILE_RANGE_WRITE)
-}
-
-func (f *osFile) AwaitWriteBack(off, n int64) error {
-	return f.syncRange(off, n, unix.SYNC_FILE_RANGE_WAIT_BEFORE)
-}
-
-func (f *osFile) syncRange(off, n int64, flags int) error {
-	if err := f.acquire(); err != nil {
-		return err
-	}
-	defer f.release()
-	if err := insistent(func() error { return unix.SyncFileRange(f.fd, off, n, flags) }); err != nil {
-		return pathError("sync_file_range", f.name, err)
-	}
-	return nil
-}
-
-// Allocate reserves blocks beyond the end without changing the length.
-func (f *osFile) Allocate(off, n int64) error {
-	if err := f.acquire(); err != nil {
-		return err
-	}
-	defer f.release()
-	if err := insistent(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, off, n) }); err != nil {
-		return pathError("fallocate", f.name, err)
 	}
 	return nil
 }

@@ -12,6 +12,18 @@ func IsTerminal(v any) bool {
 	if !ok {
 		return false
 	}
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	_, err := unix.IoctlGetTermios(int(f.Fd()), getTermios)
 	return err == nil
+}
+
+// DisableEcho turns a terminal's echo off until the function that it returns is called.
+func DisableEcho(f *os.File) func() {
+	was, err := unix.IoctlGetTermios(int(f.Fd()), getTermios)
+	if err != nil {
+		return func() {}
+	}
+	quiet := *was
+	quiet.Lflag &^= unix.ECHO
+	_ = unix.IoctlSetTermios(int(f.Fd()), setTermios, &quiet)
+	return func() { _ = unix.IoctlSetTermios(int(f.Fd()), setTermios, was) }
 }

@@ -1,7 +1,6 @@
 package discover
 
 import (
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -16,7 +15,7 @@ import (
 func LocalToken(all []Server, address string) string {
 	wantHost, wantPort, _ := net.SplitHostPort(address)
 	for _, s := range all {
-		process, err := os.Stat(fmt.Sprintf("/proc/%d", s.PID))
+		uid, err := processOwner(s.PID)
 		if err != nil {
 			continue
 		}
@@ -28,7 +27,7 @@ func LocalToken(all []Server, address string) string {
 			continue
 		}
 		// Any user can start a process that looks like a node, and name a file that is not theirs.
-		if token := readFile(h.TokenFile, func(f os.FileInfo) bool { return owner(f) == owner(process) }); token != "" {
+		if token := readFile(h.TokenFile, func(f os.FileInfo) bool { return owner(f) == uid }); token != "" {
 			return token
 		}
 	}

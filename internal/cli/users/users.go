@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sys/unix"
 
 	"tidemark/internal/auth"
 	"tidemark/internal/auth/sasl"
@@ -166,7 +165,7 @@ func readPassword(env command.Env, file, user string) (auth.Secret, error) {
 	} else if command.IsTerminal(in) {
 		fmt.Fprintf(env.Err, "Password for %s: ", legible.Line(user))
 		defer fmt.Fprintln(env.Err)
-		defer disableEcho(in.(*os.File))()
+		defer command.DisableEcho(in.(*os.File))()
 	}
 	limited := &io.LimitedReader{R: in, N: passwordMax}
 	text, err := input.NewLineReader(limited, false).Next()
@@ -181,16 +180,4 @@ func readPassword(env command.Env, file, user string) (auth.Secret, error) {
 		return auth.Secret{}, cmp.Or(err, errors.New("no password given; pass it on standard input or with --password-file"))
 	}
 	return auth.NewSecret(line), nil
-}
-
-// disableEcho turns a terminal's echo off until the function that it returns is called.
-func disableEcho(f *os.File) func() {
-	was, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	if err != nil {
-		return func() {}
-	}
-	quiet := *was
-	quiet.Lflag &^= unix.ECHO
-	_ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, &quiet)
-	return func() { _ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, was) }
 }

@@ -28,7 +28,7 @@ func newSocket(nc net.Conn) socket {
 type rawSocket struct {
 	raw syscall.RawConn
 
-	residence atomic.Int32 // see resident_linux.go
+	residence atomic.Int32 // see resident.go
 
 	r struct { // of the reader goroutine
 		step func(fd uintptr) bool
@@ -53,7 +53,9 @@ type rawSocket struct {
 	}
 }
 
-func (s *rawSocket) sendfile() bool { return true }
+func (s *rawSocket) sendfile() bool { return hasSendfile }
+
+func (s *rawSocket) fileTime() time.Duration { return s.w.took }
 
 func (s *rawSocket) read(room func() []byte, idle func()) (int, error) {
 	if s.r.resident {
@@ -116,8 +118,8 @@ func (s *rawSocket) writeStep(fd uintptr) bool {
 			start := time.Now()
 			n, err = unix.Sendfile(int(fd), s.w.file, &off, want)
 			s.w.took = time.Since(start)
-		case s.w.more:
-			n, err = unix.SendmsgN(int(fd), s.w.p, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL)
+		case s.w.more && moreFollows != 0:
+			n, err = unix.SendmsgN(int(fd), s.w.p, nil, nil, moreFollows)
 		default:
 			n, err = rawWrite(fd, s.w.p)
 		}

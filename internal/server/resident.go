@@ -29,9 +29,7 @@ func (s *rawSocket) reside(nc net.Conn, loop func() error) (err error) {
 	if !s.residence.CompareAndSwap(vacant, resident) {
 		return net.ErrClosed
 	}
-	_ = s.raw.Control(func(fd uintptr) { // without TCP_INQ, only EAGAIN reveals an empty queue
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_INQ, 1)
-	})
+	_ = s.raw.Control(reportQueueLength)
 	s.r.resident = true
 	waitErr := s.raw.Read(func(fd uintptr) bool {
 		s.r.fd, s.r.empty = fd, false
