@@ -142,6 +142,8 @@ func (tr *tree) integration() []*suite {
 		})),
 		[]*suite{
 			{name: "lint/staticcheck", lane: background, env: toolEnv, command: []string{"scripts/staticcheck"}},
+			crossCompile("arm64"),
+			{name: "macos/fallbacks", command: []string{"scripts/portable", "test"}},
 			{name: "simulator/cluster", lane: background, tests: tr.inPackage(simulator), flags: []string{"-seeds=2000"}},
 			{name: "simulator/mirrors", lane: background, tests: tr.inPackage(mirrorSimulator)},
 		},
@@ -152,6 +154,10 @@ func (tr *tree) integration() []*suite {
 		}
 	}
 	return all
+}
+
+func crossCompile(arch string) *suite {
+	return &suite{name: "macos/" + arch, lane: background, env: toolEnv, command: []string{"scripts/portable", arch}}
 }
 
 // raced leaves out the tests that reach level.Integration, which spend their time in other processes.
@@ -184,6 +190,7 @@ func (tr *tree) long() []*suite {
 		env: []string{longForm, "TIDEMARK_KAFKA=3.9.1"}, flags: []string{"-test.run=^TestLiveMigration$/combined"},
 		repeats: "the oldest Kafka release to migrate from"})
 	all = append(all, tr.raced(func(t test) bool { return !tr.isRaced(t) })...)
+	all = append(all, crossCompile("amd64"))
 	for i := range 4 {
 		all = append(all, &suite{name: fmt.Sprint("simulator/", i+1), lane: background, repeats: "more seeds",
 			tests: tr.inPackage(simulator),
