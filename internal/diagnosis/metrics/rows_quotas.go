@@ -24,10 +24,13 @@ var quotaRows = []*Metric{
 		func(u *throttle.Usage) (float64, bool) { return u.Tokens, u.Kind == quota.Mutation }),
 	quotaRow("throttle-time", "{Produce,Fetch,Request,ControllerMutation}",
 		"the client's recent average throttle time, in ms; 0 if not throttled",
-		func(u *throttle.Usage) (float64, bool) { return float64(u.Delay.Milliseconds()), true }),
+		func(u *throttle.Usage) (float64, bool) { return usageDelay(u), true }),
 	{Name: "tidemark_quota_limit", Labels: []string{"resource", "user", "clientId"},
 		Help: "the client's quota: bytes per second, percentage of one thread, or partition mutations per second",
 		each: eachUsage(func(u *throttle.Usage) (float64, bool) { return u.Limit, true })},
+	confluentQuotaRow(quota.Produce, "byte-rate", usageRate), confluentQuotaRow(quota.Produce, "throttle-time", usageDelay),
+	confluentQuotaRow(quota.Fetch, "byte-rate", usageRate), confluentQuotaRow(quota.Fetch, "throttle-time", usageDelay),
+	confluentQuotaRow(quota.Request, "request-time", usageRate), confluentQuotaRow(quota.Request, "throttle-time", usageDelay),
 }
 
 func quotaRow(attr, kinds, help string, value func(*throttle.Usage) (float64, bool)) *Metric {
@@ -47,3 +50,19 @@ func eachUsage(value func(*throttle.Usage) (float64, bool)) func(*status.Numbers
 		}
 	}
 }
+
+// confluentQuotaRow follows Confluent's rules, which put the kind of quota in the name instead of a label.
+func confluentQuotaRow(kind quota.Kind, attr string, value func(*throttle.Usage) float64) *Metric {
+	return &Metric{JMX: "kafka.server:type=" + resources[kind], Tags: ",user=,client-id=", Attr: attr, Strimzi: Off,
+		Labels: []string{"user", "client_id"},
+		each: func(n *status.Numbers, out emit) {
+			for i := range n.Quotas {
+				if u := &n.Quotas[i]; u.Kind == kind {
+					out(value(u), u.Owner.User, u.Owner.ClientID)
+				}
+			}
+		}}
+}
+
+func usageRate(u *throttle.Usage) float64  { return u.Rate }
+func usageDelay(u *throttle.Usage) float64 { return float64(u.Delay.Milliseconds()) }

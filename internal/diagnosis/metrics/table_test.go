@@ -19,7 +19,7 @@ func TestTable(t *testing.T) {
 				sources++
 			}
 		}
-		where := m.Name + m.JMX + m.Attr + m.Exporter
+		where := m.Name + m.JMX + m.Attr + m.Exporter + m.Confluent
 		if sources != 1 || where == "" || m.Text() == "" || names[where] {
 			t.Errorf("row %q: %d sources, help %q", where, sources, m.Text())
 		}
