@@ -27,8 +27,9 @@ dev: build ## Run a local cluster
 	./bin/tidemark dev $(DEV)
 
 # The program, its unit, settings, man pages and completion. PREFIX=$HOME/.local needs no root.
+# The generator has the flags of build, so that it reuses the compiled packages.
 install: build ## Install the binary, unit, configuration and man pages under PREFIX
-	@$(GO) run ./packaging/manual bin/share $(shell git log -1 --format=%cs 2>/dev/null || date +%F)
+	CGO_ENABLED=0 $(GO) run -trimpath ./packaging/manual bin/share $(shell git log -1 --format=%cs 2>/dev/null || date +%F)
 	@DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' scripts/install '$(BIN)' bin/share
 
 # tar.gz, .deb, .rpm and container images in bin/package. For one architecture: make package ARCHS=amd64

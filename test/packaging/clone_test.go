@@ -31,7 +31,11 @@ func TestInstallFromAClone(t *testing.T) {
 	}
 	commit := strings.TrimSpace(in("git rev-parse --short=7 HEAD"))
 
-	in(`make install PREFIX="$PREFIX"`)
+	in("make build")
+	commands := in(`env -u CGO_ENABLED GOFLAGS=-x make install PREFIX="$PREFIX"`)
+	if again := regexp.MustCompile(`/compile .* -p (\S+/internal/cli) `).FindStringSubmatch(commands); again != nil {
+		t.Errorf("make install compiled %s again", again[1])
+	}
 	tidemark := filepath.Join(prefix, "bin", "tidemark")
 	if got := m.run("", tidemark, "version"); !strings.Contains(got, commit) {
 		t.Errorf("make install: %s, want commit %s", got, commit)
