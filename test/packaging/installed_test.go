@@ -161,6 +161,7 @@ func checkFreshInstall(t *testing.T, m *machine, packages string) {
 // checkFiles looks at what can't be installed here.
 func checkFiles(t *testing.T, packages string, archs []string) {
 	t.Helper()
+	only(t, packages, "tidemark-*.tgz")
 	sums := exec.Command("sha256sum", "--check", "--quiet", "SHA256SUMS")
 	sums.Dir = packages
 	if out, err := sums.CombinedOutput(); err != nil {
@@ -186,6 +187,7 @@ func checkFiles(t *testing.T, packages string, archs []string) {
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s", command, err, out)
 			}
+			checkDocumentation(t, filepath.Join(dir, binary, "../../share/doc/tidemark"))
 			f, err := elf.Open(filepath.Join(dir, binary))
 			if err != nil {
 				t.Fatal(err)
