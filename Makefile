@@ -3,8 +3,8 @@
 SHELL := /bin/bash
 .DELETE_ON_ERROR:
 
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
+VERSION := $(shell git describe --tags --always --abbrev=8 --dirty 2>/dev/null || echo unknown)
+COMMIT  := $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X tidemark/internal/cli.version=$(VERSION) -X tidemark/internal/cli.commit=$(COMMIT)
 GO      ?= go
 FUZZTIME ?= 20s

@@ -27,6 +27,8 @@ scripts:
   postinstall: scripts/postinstall
   preremove: scripts/preremove
   postremove: scripts/postremove
+rpm:
+  buildhost: localhost # the default is the name of the build machine
 overrides:
   deb: {depends: [passwd]}
   rpm: {depends: [shadow-utils]}

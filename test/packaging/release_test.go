@@ -34,3 +34,25 @@ func TestPackagedChartUsesItsImage(t *testing.T) {
 		t.Errorf("helm template: %v\n%s", err, text)
 	}
 }
+
+// The builds differ in their directory, time, umask, time zone and Git configuration. The second has an empty build cache.
+func TestPackagesAreReproducible(t *testing.T) {
+	level.Long(t)
+	var sums []string
+	for _, setup := range []string{
+		"umask 022; export TZ=UTC",
+		`umask 077; chmod -R go= .; git config core.abbrev 12; export TZ=Asia/Tokyo GOCACHE="$PWD/../cache"`,
+	} {
+		src := filepath.Join(t.TempDir(), "src")
+		cluster.Clone(t, src)
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", setup+"; make package ARCHS=amd64")
+		cmd.Dir = src
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("make package: %v\n%s", err, out)
+		}
+		sums = append(sums, (&machine{t: t, root: src}).read("/bin/package/SHA256SUMS"))
+	}
+	if sums[0] != sums[1] || !strings.Contains(sums[0], ".rpm") {
+		t.Errorf("the first build has\n%s\nand the second\n%s", sums[0], sums[1])
+	}
+}
