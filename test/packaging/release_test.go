@@ -15,9 +15,13 @@ import (
 func checkDocumentation(t *testing.T, dir string) {
 	t.Helper()
 	for file, want := range map[string]string{
-		"CHANGELOG.md":               "# Changelog",
-		"SECURITY.md":                "# Security",
-		"docs/operations/install.md": "# Installation",
+		"CHANGELOG.md":                        "# Changelog",
+		"sbom.cdx.json":                       "pkg:golang/go.etcd.io/raft/v3@",
+		"licenses/go.etcd.io/raft/v3/LICENSE": "Apache License",
+		"licenses/go.txt":                     "The Go Authors",
+		"licenses/web-console.txt":            "preact",
+		"SECURITY.md":                         "# Security",
+		"docs/operations/install.md":          "# Installation",
 	} {
 		if text, err := os.ReadFile(filepath.Join(dir, file)); !strings.Contains(string(text), want) {
 			t.Errorf("%s in %s lacks %q: %v", file, dir, want, err)
