@@ -151,6 +151,7 @@ type Partition struct {
 	tiering  atomic.Pointer[tiering] // nil unless the remote log manager watches this replica
 	hw, lso  atomic.Int64            // published before mu is released
 	tailGap  atomic.Pointer[tailGap] // of the last truncation, or nil
+	tenure   atomic.Pointer[tenure]  // nil until this replica leads
 
 	acks    purgatory.Watch // high watermark, for acks=all
 	deletes purgatory.Watch // low watermark, for DeleteRecords

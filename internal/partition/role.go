@@ -112,6 +112,7 @@ func (p *Partition) BecomeLeader(s State) error {
 		LogEnd: end, Flushed: p.log.Flushed(), HighWatermark: p.HighWatermark(), Previous: previous,
 	}, p.now())
 	core.SetOwnThrottles(set.ThrottledFollowers)
+	p.noteTenureLocked(s, end)
 	p.mu.role = leading{core}
 	p.setMirrorLocked(s.Mirror)
 	if !again {

@@ -3,11 +3,13 @@ package peer
 import (
 	"context"
 	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/model"
 	"tidemark/internal/share/sharestate"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"tidemark/internal/wire"
 )
 
 // ReadShareGroupState (key 84) and WriteShareGroupState (key 85), which a partition leader sends to a share coordinator.
@@ -22,8 +24,9 @@ func (c *Conn) ReadShareState(ctx context.Context, reads []sharestate.Read) ([]s
 			i, topics[r.Topic] = len(req.Topics), len(req.Topics)
 			req.GroupID, req.Topics = r.Group, append(req.Topics, kmsg.ReadShareGroupStateRequestTopic{TopicID: r.Topic})
 		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions,
-			kmsg.ReadShareGroupStateRequestTopicPartition{Partition: r.Partition, LeaderEpoch: int32(r.LeaderEpoch)})
+		p := kmsg.ReadShareGroupStateRequestTopicPartition{Partition: r.Partition, LeaderEpoch: int32(r.LeaderEpoch)}
+		wire.SetTenure(&p.UnknownTags, r.Tenure, time.Now())
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
 	resp, err := do[*kmsg.ReadShareGroupStateResponse](ctx, c, req)
 	if err != nil {

@@ -5,6 +5,10 @@ package sharestate
 
 import (
 	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/api"
 	"tidemark/internal/coreio"
@@ -12,9 +16,6 @@ import (
 	"tidemark/internal/share/sharecoord"
 	"tidemark/internal/share/sharestate"
 	"tidemark/internal/wire"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
@@ -101,7 +102,8 @@ func (a handlers) read(c *api.Call) {
 		resp.Topics = append(resp.Topics, kmsg.ReadShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: out})
 		for i, p := range t.Partitions {
 			k := sharestate.Key{Group: req.GroupID, Topic: t.TopicID, Partition: p.Partition}
-			a.state.Read(sharestate.Read{Key: k, LeaderEpoch: model.LeaderEpoch(p.LeaderEpoch)}, func(r sharestate.Result) {
+			read := sharestate.Read{Key: k, LeaderEpoch: model.LeaderEpoch(p.LeaderEpoch), Tenure: wire.Tenure(&p.UnknownTags, time.Now())}
+			a.state.Read(read, func(r sharestate.Result) {
 				if batches.Add(int64(len(r.Batches))) > readBatchesMax {
 					r = sharestate.Result{Err: coreio.ErrNotAvailable}
 				}

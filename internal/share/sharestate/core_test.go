@@ -126,7 +126,9 @@ func (h *host) want(got *Result, want any) {
 	}
 }
 
-func (h *host) read(epoch model.LeaderEpoch) *Result { return send(h, h.core.Read, Read{key, epoch}) }
+func (h *host) read(epoch model.LeaderEpoch) *Result {
+	return send(h, h.core.Read, Read{Key: key, LeaderEpoch: epoch})
+}
 
 func (h *host) write(state int32, leader model.LeaderEpoch, start model.Offset, complete int32, batches ...Batch) *Result {
 	return send(h, h.core.Write, Write{key, state, leader, start, complete, batches})
@@ -329,7 +331,7 @@ func simulate(t *testing.T, rng *rand.Rand) {
 			}
 		case 3:
 			before := confirmed{c.start, c.leader, maps.Clone(c.records)}
-			send(h, h.core.Read, Read{k, epoch}, func(r Result) {
+			send(h, h.core.Read, Read{Key: k, LeaderEpoch: epoch}, func(r Result) {
 				if r.Err == nil {
 					c.leader = max(c.leader, epoch)
 					before.check(t, r.State, stale)

@@ -10,7 +10,7 @@
 //  2. A successful response is sent after all records that it reflects are committed.
 //  3. After a successful Read, no Read or Write of an earlier leader epoch succeeds. After a
 //     successful Initialize, no request of an earlier state epoch succeeds. Delete ends both.
-//  4. The start offset decreases only by Initialize, or for a mirror topic (fork.go). Writes commute.
+//  4. The start offset decreases only by Initialize, after a loss of records, or for a mirror topic (fork.go). Writes commute.
 //  5. The log is pruned only below the latest committed snapshot of every share partition.
 //  6. Without writes, NextTick becomes the zero time.
 //

@@ -69,6 +69,17 @@ func (e entry) belowFork(f Fork) (_ entry, changed bool) {
 	return e, true
 }
 
+// withoutLostRecords treats an election as a fork. What earlier leaders have delivered lies below the
+// new leader's log end, unless the log has lost it.
+func (e entry) withoutLostRecords(r Read, f Fork) (_ entry, changed bool) {
+	// Initialize stores no current leader epoch, so only its time shows that a reset refers to this leader's records.
+	resetSince := e.LeaderEpoch <= f.Epoch && e.created >= r.Tenure.Since.UnixMilli()
+	if resetSince || r.Tenure.Epoch > r.LeaderEpoch {
+		return e, false
+	}
+	return e.belowFork(Fork{Epoch: r.Tenure.Epoch, Offset: r.Tenure.Start})
+}
+
 // pastFinished moves the start offset over finished records. A leader stores it one write late, and behind a fence none follows.
 func (e entry) pastFinished() entry {
 	for _, b := range e.Batches {

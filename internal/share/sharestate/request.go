@@ -80,11 +80,14 @@ func (c *Core) Read(t coreio.Ticket, r Read, now time.Time) coreio.Effects {
 	if limited && r.LeaderEpoch < max(fork.Epoch, e.fence) {
 		return reject(t, ErrFencedLeaderEpoch)
 	}
-	if limited {
+	e, rewound := e.withoutLostRecords(r, fork)
+	if limited || rewound {
 		e.updates = c.cfg.UpdatesPerSnapshot // only a snapshot can lower the start offset
 	}
 	e, record := c.update(r.Key, e, State{LeaderEpoch: r.LeaderEpoch, Start: e.Start, Complete: e.Complete}, now)
-	return c.put(t, r.Key, &e, record, e.State, now)
+	effects := c.put(t, r.Key, &e, record, e.State, now)
+	c.last.replies[0].Response = Result{State: e.State, Rewound: rewound}
+	return effects
 }
 
 // Write merges batches into the state and advances its start offset.

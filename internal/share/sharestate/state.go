@@ -93,6 +93,7 @@ type Initialize struct {
 type Read struct {
 	Key
 	LeaderEpoch model.LeaderEpoch
+	Tenure      model.Tenure
 }
 
 // Write merges changed ranges into the state. The coordinator does not keep Batches.
@@ -109,6 +110,8 @@ type Write struct {
 type Result struct {
 	State
 	Err error
+	// Rewound means that this Read has removed state about records that the log has lost.
+	Rewound bool
 }
 
 // Errors of a Result, besides those of package coreio.
