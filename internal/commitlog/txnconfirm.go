@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -18,12 +19,12 @@ const (
 	markerBytesMax = 1 << 10
 )
 
-// confirmation completes the aborted transactions of one slice whose indexes may lack entries. It
-// follows the slice's transactions that no entry covers to their markers, and reads only headers
+// confirmation completes the aborted transactions of one slice whose indexes may lack entries or have
+// wrong ones. It follows the slice's transactions to their markers, and reads only headers
 // and markers. A slice without transactional batches needs no index.
 type confirmation struct {
 	sl      Slice
-	listed  map[model.ProducerID][]AbortedTxn
+	listed  map[model.ProducerID][]AbortedTxn // whose markers are still to come, ordered by First
 	pending map[model.ProducerID]model.Offset // first batch in the slice
 	missing []AbortedTxn
 	budget  int64
@@ -36,6 +37,9 @@ func (l *Log) confirmAborted(sl Slice, found abortLookup) ([]AbortedTxn, error) 
 	for _, t := range found.txns {
 		c.listed[t.ProducerID] = append(c.listed[t.ProducerID], t)
 	}
+	for _, txns := range c.listed {
+		slices.SortFunc(txns, func(a, b AbortedTxn) int { return cmp.Compare(a.First, b.First) })
+	}
 	v := l.segments()
 	i := floorSegment(v, sl.seg.base)
 	if i < 0 || v[i] != sl.seg {
@@ -43,7 +47,7 @@ func (l *Log) confirmAborted(sl Slice, found abortLookup) ([]AbortedTxn, error) 
 	}
 	var err error
 	for pos, done := sl.pos, false; i < len(v) && !done && err == nil; i, pos = i+1, 0 {
-		done, err = c.scan(v[i], pos, found.doubtEnd)
+		done, err = c.scan(v[i], pos)
 	}
 	switch {
 	case errors.Is(err, ErrUnverified) || errors.Is(err, ErrCorrupt):
@@ -59,8 +63,8 @@ func (l *Log) confirmAborted(sl Slice, found abortLookup) ([]AbortedTxn, error) 
 	return all, nil
 }
 
-// scan reads s from pos on. The indexes are complete for markers from end on.
-func (c *confirmation) scan(s *segment, pos int64, end model.Offset) (done bool, err error) {
+// scan reads s from pos on.
+func (c *confirmation) scan(s *segment, pos int64) (done bool, err error) {
 	h, err := s.file()
 	if err != nil {
 		return false, err
@@ -75,7 +79,7 @@ func (c *confirmation) scan(s *segment, pos int64, end model.Offset) (done bool,
 			break
 		}
 		b, next, err := scan.header(pos)
-		if err != nil || b.BaseOffset() >= end {
+		if err != nil {
 			return true, err
 		}
 		_, pending := c.pending[b.ProducerID()]
@@ -83,11 +87,11 @@ func (c *confirmation) scan(s *segment, pos int64, end model.Offset) (done bool,
 		case c.budget < 0:
 			return true, ErrUnverified
 		case !b.Transactional():
-		case b.Control() && pending:
+		case b.Control() && (pending || inSlice):
 			if err := c.marker(h, pos, next); err != nil {
 				return true, err
 			}
-		case !b.Control() && inSlice && !pending && !c.covered(b):
+		case !b.Control() && inSlice && !pending:
 			c.pending[b.ProducerID()] = b.BaseOffset()
 		}
 		c.budget, pos = c.budget-(next-pos), next
@@ -95,13 +99,7 @@ func (c *confirmation) scan(s *segment, pos int64, end model.Offset) (done bool,
 	return len(c.pending) == 0, nil
 }
 
-func (c *confirmation) covered(b record.Batch) bool {
-	txns := c.listed[b.ProducerID()]
-	i, _ := slices.BinarySearchFunc(txns, AbortedTxn{Last: b.BaseOffset()}, byMarker)
-	return i < len(txns) && txns[i].First <= b.LastOffset()
-}
-
-// marker ends a pending transaction with the control batch in [pos, end).
+// marker ends a transaction with the control batch in [pos, end).
 func (c *confirmation) marker(h *handle, pos, end int64) error {
 	if end-pos > markerBytesMax {
 		return ErrUnverified
@@ -114,10 +112,27 @@ func (c *confirmation) marker(h *handle, pos, end int64) error {
 		return ErrUnverified
 	}
 	if m, ok, err := b.EndTxn(); ok && err == nil {
-		if first := c.pending[b.ProducerID()]; !m.Commit {
-			c.missing = append(c.missing, AbortedTxn{ProducerID: b.ProducerID(), First: first, Last: b.LastOffset(), LSO: first})
+		return c.compare(b.ProducerID(), b.LastOffset(), m.Commit)
+	}
+	return nil
+}
+
+// compare checks a producer's entries against its marker. An entry that begins before the marker must describe
+// exactly this abort. Otherwise the entry or a batch is corrupt, and only a verification can show which.
+func (c *confirmation) compare(id model.ProducerID, marker model.Offset, commit bool) error {
+	first, pending := c.pending[id]
+	delete(c.pending, id)
+	covered := false
+	for len(c.listed[id]) > 0 && c.listed[id][0].First <= marker {
+		entry := c.listed[id][0]
+		beginsLate := pending && entry.First > first
+		if commit || entry.Last != marker || beginsLate {
+			return ErrUnverified
 		}
-		delete(c.pending, b.ProducerID())
+		c.listed[id], covered = c.listed[id][1:], true
+	}
+	if pending && !commit && !covered {
+		c.missing = append(c.missing, AbortedTxn{ProducerID: id, First: first, Last: marker, LSO: first})
 	}
 	return nil
 }

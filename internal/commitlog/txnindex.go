@@ -170,9 +170,8 @@ func (s *segment) keepTxnEntries(entries []byte, end model.Offset) {
 type abortLookup struct {
 	txns []AbortedTxn
 	// doubted is the first segment whose index may lack an entry for the range; nil if txns is
-	// complete. The markers of such entries lie below doubtEnd.
-	doubted  *segment
-	doubtEnd model.Offset
+	// complete.
+	doubted *segment
 }
 
 // lookupAborted finds the entries that overlap [from, to). It reads no segment.
@@ -188,7 +187,7 @@ func (l *Log) lookupAborted(from, to model.Offset) (out abortLookup, err error) 
 			return out, err
 		}
 		if unverified > max(from, v[i].base) {
-			out.doubted, out.doubtEnd = cmp.Or(out.doubted, v[i]), unverified
+			out.doubted = cmp.Or(out.doubted, v[i])
 		}
 		for _, t := range txns {
 			if t.Last >= from && t.First < to {
