@@ -54,6 +54,7 @@ type segment struct {
 	mem atomic.Pointer[memIndex]
 	// largest is the last stamp of a segment; nil if it must be read from disk.
 	largest atomic.Pointer[stamp]
+	sampled atomic.Pointer[sampledRange] // see stampsComplete
 	hints   hints
 	cut     atomic.Int64 // bytes from here on are no longer this segment's
 	dead    atomic.Bool  // renamed, removed or replaced

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"sort"
 
@@ -36,7 +37,7 @@ func (s *segment) checkNoLaterStamp(last stamp, end int64) error {
 }
 
 // One record with a future timestamp must not make startup read a whole segment, so a
-// range longer than stampCheckBytes is only sampled. The scrubber checks all of it.
+// range longer than stampCheckBytes is only sampled. The first search by timestamp checks all of it.
 const (
 	stampCheckBytes   = 16 << 20
 	stampCheckSamples = 64
@@ -66,5 +67,33 @@ func (s *segment) checkActiveStamps() error {
 			return err
 		}
 	}
+	s.sampled.Store(&sampledRange{last: last, end: end.pos()})
 	return nil
+}
+
+// sampledRange lies between the last time index entry that startup found and the position end.
+type sampledRange struct {
+	last       stamp
+	end        int64
+	incomplete bool // it has a later timestamp than last
+}
+
+// stampsComplete finishes the check that startup has only sampled. If it returns false, a search must read
+// the whole segment: entries that were added since, and its largest timestamp, ignore the lost entry.
+func (s *segment) stampsComplete() (bool, error) {
+	r := s.sampled.Load()
+	if r == nil || r.incomplete {
+		return r == nil, nil
+	}
+	err := s.checkNoLaterStamp(r.last, min(r.end, s.size()))
+	switch {
+	case errors.Is(err, ErrCorrupt):
+		s.sampled.Store(&sampledRange{incomplete: true})
+		s.doubt(err)
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	s.sampled.Store(nil)
+	return true, nil
 }

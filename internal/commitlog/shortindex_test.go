@@ -93,3 +93,29 @@ func TestTruncatedTimeIndexOfLargeActiveSegment(t *testing.T) {
 		t.Errorf("largest timestamp %d, %v; want 114", ts, err)
 	}
 }
+
+func TestSearchFindsATimestampBetweenTheSamples(t *testing.T) {
+	o := memOptions(newMem(t))
+	l := open(t, o)
+	add := func(ts int64) {
+		_, err := l.Append(batch(l.End(), 0, 1, ts, stampCheckBytes/256))
+		must(t, err)
+	}
+	for _, ts := range slices.Concat([]int64{100, 100, 100, 5000}, slices.Repeat([]int64{100}, 270)) {
+		add(ts)
+	}
+	l = reopenWithShortIndex(t, l, o, timeSuffix, timeEntrySize)
+	if l.segments()[0].sampled.Load() == nil {
+		t.Fatal("startup has noticed the lost entry; move it between two samples")
+	}
+	add(200)
+	for _, state := range []string{"active", "closed"} {
+		if off, _, _, _, err := l.OffsetForTimestamp(4000, l.End()); off != 3 || err != nil {
+			t.Errorf("%s: timestamp 4000 is at %d, %v; want 3", state, off, err)
+		}
+		if off, _, _, _, err := l.MaxTimestampOffset(l.End()); off != 3 || err != nil {
+			t.Errorf("%s: the largest timestamp is at %d, %v; want 3", state, off, err)
+		}
+		must(t, l.Roll())
+	}
+}

@@ -74,6 +74,10 @@ func (l *Log) findTimestamp(ts int64, limit model.Offset, m record.Meter) (
 // beforeTimestamp returns an offset below which no record has the timestamp,
 // or skip if the whole (closed) segment is older.
 func (s *segment) beforeTimestamp(ts int64, active bool) (from model.Offset, skip bool, err error) {
+	complete, err := s.stampsComplete()
+	if !complete {
+		return s.base, false, err
+	}
 	if st, _, err := s.largestStamp(); err != nil || (!active && s.mem.Load() == nil && st.ts < ts) {
 		return 0, err == nil, err
 	}
@@ -220,9 +224,13 @@ func (l *Log) findMaxTimestamp(limit model.Offset, m record.Meter) (
 		if err != nil {
 			return 0, 0, 0, false, err
 		}
+		complete, err := s.stampsComplete()
+		if err != nil {
+			return 0, 0, 0, false, err
+		}
 		// The last segments may hold newer records than their index says, or
 		// records beyond the limit: those are scanned below.
-		if found && s.mem.Load() == nil && l.upperOf(v, i, l.End()) <= limit && s.base >= start {
+		if found && complete && s.mem.Load() == nil && l.upperOf(v, i, l.End()) <= limit && s.base >= start {
 			if st.ts > largest {
 				largest, from = st.ts, s.base+model.Offset(st.rel)
 			}
