@@ -27,6 +27,7 @@ func (b *brokers) openTransactions(log *slog.Logger, trustedNow func() time.Time
 	if !b.cfg.Transactions.StateBytesSet {
 		settings.StateBytesMin = budget.StoredMin
 	}
+	partialCommits, savePartialCommits := openPartialCommits(b.cfg.StateDir, log)
 	b.txns = txncoord.New(txncoord.Config{
 		Settings: settings, Self: b.cfg.NodeID, Image: b.observer.Image,
 		Partition:      func(tp model.TopicPartition) (*partition.Partition, error) { return b.broker.Partition(tp) },
@@ -34,6 +35,7 @@ func (b *brokers) openTransactions(log *slog.Logger, trustedNow func() time.Time
 		Logger: log.With("logger", "transaction.coordinator"), TrustedNow: trustedNow,
 		StateAccount: b.budget.Total.Open(budget.Use{Name: "transaction-state", Limit: settings.StateBytes,
 			Stored: true, Fixed: b.cfg.Transactions.StateBytesSet}),
+		PartialCommits: partialCommits, SavePartialCommits: savePartialCommits,
 	})
 }
 

@@ -63,7 +63,7 @@ func TestCoordinatorsRecoverFromLostLogTails(t *testing.T) {
 		strings.Count(metrics, "\ntidemark_transaction_partial_commits_total 0\n"); all == zero {
 		t.Error("no partial commit was counted")
 	}
-	wait.For(t, healed, func() error {
+	reported := func() error {
 		out, _ := cluster.TryRun(t, "", "explain", "--bootstrap-server", c.Bootstrap(), "-o", "json")
 		for _, want := range []string{"TRANSACTION_PARTIAL_COMMIT", "7 transactions were aborted", "TRANSACTIONS_NOT_FLUSHED"} {
 			if !strings.Contains(out, want) {
@@ -71,7 +71,13 @@ func TestCoordinatorsRecoverFromLostLogTails(t *testing.T) {
 			}
 		}
 		return nil
-	})
+	}
+	wait.For(t, healed, reported)
+	for _, n := range c.Nodes {
+		n.Stop()
+		startAll(n)
+	}
+	wait.For(t, healed, reported)
 	out, _ := cluster.TryRun(t, "", "explain", "--bootstrap-server", c.Bootstrap())
 	t.Log(out)
 }

@@ -43,6 +43,9 @@ type Config struct {
 	TrustedNow func() time.Time
 	// StateAccount counts the transactional IDs in the node's total memory limit; it may be nil.
 	StateAccount *budget.Account
+	// PartialCommits is the last list that SavePartialCommits received before the restart. Both may be nil.
+	PartialCommits     []PartialCommit
+	SavePartialCommits func([]PartialCommit)
 }
 
 // Coordinator implements broker.Coordinators. Safe for concurrent use.
@@ -78,6 +81,7 @@ func New(cfg Config) *Coordinator {
 	c.markers = newBatchedAPI(c, Peer.WriteTxnMarkers, func(m txn.Markers) (any, int) { return m.ProducerID, len(m.Partitions) })
 	c.adds = newBatchedAPI(c, Peer.AddPartitionsToTxn, func(a txn.Add) (any, int) { return a.ID, len(a.Partitions) + len(a.ID) })
 	c.queries = pool.New(cfg.Dial, pool.Options{Timeout: requestTimeout})
+	c.partial.list = cfg.PartialCommits
 	c.memory.account = cfg.StateAccount
 	c.memory.account.Observe(c.memory.used.Load)
 	c.host = corehost.New(corehost.Options[*txn.Core]{
@@ -149,6 +153,7 @@ func (c *Coordinator) Close() {
 	c.adds.peers.Close()
 	c.queries.Close()
 	c.waits.Close()
+	c.partial.close()
 }
 
 // locate returns the partition of __transaction_state that holds id, and its leader. Without the

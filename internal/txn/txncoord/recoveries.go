@@ -12,7 +12,7 @@ import (
 )
 
 // PartialCommit is a transaction that was aborted because its coordinator had lost records. Those
-// may have committed it, and other partitions may have got that commit.
+// may have committed it, and other partitions may have got that commit. It is stored as JSON under these field names.
 type PartialCommit struct {
 	At         time.Time
 	ID         string // abbreviated; empty if the transactional id was lost
@@ -28,11 +28,13 @@ const (
 
 // partialCommits keeps the latest partialCommitsMax.
 type partialCommits struct {
-	mu   sync.Mutex
-	list []PartialCommit
+	mu                      sync.Mutex
+	list                    []PartialCommit
+	unsaved, saving, closed bool
+	saver                   sync.WaitGroup
 }
 
-// PartialCommits returns the latest ones since startup, oldest first.
+// PartialCommits returns the latest ones, oldest first.
 func (c *Coordinator) PartialCommits() []PartialCommit {
 	c.partial.mu.Lock()
 	defer c.partial.mu.Unlock()
@@ -60,4 +62,31 @@ func (c *Coordinator) reportRecovery(r txn.Recovered) {
 	c.partial.mu.Lock()
 	defer c.partial.mu.Unlock()
 	c.partial.list = append(c.partial.list[max(len(c.partial.list)+1-partialCommitsMax, 0):], p)
+	c.partial.unsaved = true
+	if c.cfg.SavePartialCommits != nil && !c.partial.saving && !c.partial.closed {
+		c.partial.saving = true
+		c.partial.saver.Go(func() { c.partial.save(c.cfg.SavePartialCommits) })
+	}
+}
+
+// save runs in the background, so that thousands of recoveries share a few writes and wait for none.
+func (p *partialCommits) save(write func([]PartialCommit)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.unsaved {
+		list := slices.Clone(p.list)
+		p.unsaved = false
+		p.mu.Unlock()
+		write(list)
+		p.mu.Lock()
+	}
+	p.saving = false
+}
+
+// close waits until the list is saved.
+func (p *partialCommits) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.saver.Wait()
 }
