@@ -1,0 +1,10 @@
+// Starts a broker, prints its address, and stops it at the end of standard input.
+const { KafkaContainer } = require("@testcontainers/kafka");
+
+async function main(image) {
+  const kafka = await new KafkaContainer(image).withKraft().start();
+  console.log(`bootstrap ${kafka.getHost()}:${kafka.getMappedPort(9093)}`);
+  process.stdin.on("end", () => kafka.stop()).resume();
+}
+
+main(process.argv[2]);
