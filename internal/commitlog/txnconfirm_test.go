@@ -33,3 +33,19 @@ func TestAlteredEntryOfAnUnverifiedIndex(t *testing.T) {
 		})
 	}
 }
+
+func TestAlteredEntryCoversNewRecords(t *testing.T) {
+	x := newTxnLog(t)
+	x.write(1, "aborted", 1)
+	x.finish(1, false)
+	x.restart(true, txnSumsFile)
+	x.write(1, "committed", 1)
+	x.finish(1, true)
+	must(t, writePlain(x.o.FS, segmentName(testDir, 0, txnSuffix), encodeAborted([]AbortedTxn{{1, 0, 9, 2}})))
+	if aborted, err := x.fetch(2, 1<<20); !errors.Is(err, ErrUnverified) {
+		t.Fatalf("aborted %v: %v", aborted, err)
+	}
+	_, err := x.Verify(0)
+	must(t, err)
+	x.wantKeys(map[string]string{"committed": "v@2"})
+}

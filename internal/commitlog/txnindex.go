@@ -169,8 +169,8 @@ func (s *segment) keepTxnEntries(entries []byte, end model.Offset) {
 // abortLookup is what the indexes hold about a range of offsets.
 type abortLookup struct {
 	txns []AbortedTxn
-	// doubted is the first segment whose index may lack an entry for the range; nil if txns is
-	// complete.
+	// doubted is the first segment whose index may lack an entry for the range, or have a wrong one;
+	// nil if txns is correct.
 	doubted *segment
 }
 
@@ -192,6 +192,9 @@ func (l *Log) lookupAborted(from, to model.Offset) (out abortLookup, err error) 
 		for _, t := range txns {
 			if t.Last >= from && t.First < to {
 				out.txns = append(out.txns, t)
+				if t.First < unverified { // a corrupt Last can reach into the records that were appended since
+					out.doubted = cmp.Or(out.doubted, v[i])
+				}
 			}
 			if t.LSO >= to { // later markers belong to later transactions
 				return out, nil
