@@ -111,6 +111,7 @@ func (l *Log) rebuildIndex(s *segment, x extent, why error) error {
 		return ioError(err)
 	}
 	s.largest.Store(&t.maxSeen)
+	s.sampled.Store(nil)
 	l.rebuilt(segmentFile(s.base, indexSuffix), why)
 	return nil
 }
@@ -142,6 +143,7 @@ func (l *Log) rebuildHeapIndex(s *segment, _ extent, why error) error {
 	}
 	s.maxSeen = t.maxSeen
 	s.mem.Store(x)
+	s.sampled.Store(nil)
 	l.rebuilt(segmentFile(s.base, indexSuffix), why)
 	return nil
 }

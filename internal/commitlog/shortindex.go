@@ -88,7 +88,7 @@ func (s *segment) stampsComplete() (bool, error) {
 	err := s.checkNoLaterStamp(r.last, min(r.end, s.size()))
 	switch {
 	case errors.Is(err, ErrCorrupt):
-		s.sampled.Store(&sampledRange{incomplete: true})
+		s.sampled.CompareAndSwap(r, &sampledRange{incomplete: true}) // unless the index was rebuilt meanwhile
 		s.doubt(err)
 		return false, nil
 	case err != nil:

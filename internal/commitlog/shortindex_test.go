@@ -94,7 +94,8 @@ func TestTruncatedTimeIndexOfLargeActiveSegment(t *testing.T) {
 	}
 }
 
-func TestSearchFindsATimestampBetweenTheSamples(t *testing.T) {
+// logWithLostStamp has its largest timestamp, 5000, at offset 3, and no time index entry for it.
+func logWithLostStamp(t *testing.T) *Log {
 	o := memOptions(newMem(t))
 	l := open(t, o)
 	add := func(ts int64) {
@@ -109,6 +110,23 @@ func TestSearchFindsATimestampBetweenTheSamples(t *testing.T) {
 		t.Fatal("startup has noticed the lost entry; move it between two samples")
 	}
 	add(200)
+	return l
+}
+
+func TestRebuiltTimeIndexIsUsedAgain(t *testing.T) {
+	l := logWithLostStamp(t)
+	_, err := l.Verify(0)
+	must(t, err)
+	if complete, err := l.segments()[0].stampsComplete(); !complete {
+		t.Errorf("a search still reads the whole segment: %v", err)
+	}
+	if off, _, _, _, err := l.OffsetForTimestamp(4000, l.End()); off != 3 || err != nil {
+		t.Errorf("timestamp 4000 is at %d, %v; want 3", off, err)
+	}
+}
+
+func TestSearchFindsATimestampBetweenTheSamples(t *testing.T) {
+	l := logWithLostStamp(t)
 	for _, state := range []string{"active", "closed"} {
 		if off, _, _, _, err := l.OffsetForTimestamp(4000, l.End()); off != 3 || err != nil {
 			t.Errorf("%s: timestamp 4000 is at %d, %v; want 3", state, off, err)
