@@ -164,6 +164,7 @@ func (h *Health) sample(now time.Time) (busy bool) {
 		h.silent = silent
 	}
 	s.Silent = h.peers.update(img, s.States, h.silent, now)
+	s.Unreached = h.peers.unreached()
 	busy = waiting || len(s.Followers) > 0 || writes >= busyWrites || s.DiskBlocked >= health.SampleInterval ||
 		s.States.Of(b.cfg.Self).Demoted()
 

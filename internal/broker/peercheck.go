@@ -28,18 +28,23 @@ type Peer interface {
 	Close() error
 }
 
-// peerChecks polls other brokers, in two situations only. A broker that has lost the controller asks
-// whether it has been fenced. And all brokers probe one that was demoted as unreachable, since no
-// fetcher connects to it any more. Owned by Health.run.
+// peerChecks polls other brokers, in three situations only. A broker that has lost the controller asks
+// whether it has been fenced. All brokers probe one that was demoted as unreachable, since no
+// fetcher connects to it any more. And they probe a restarted broker until it responds, since its
+// address may have changed. Owned by Health.run.
 type peerChecks struct {
 	h       *Health
 	running map[model.BrokerID]*peerCheck
 	reached atomic.Bool // set by each response
+
+	epochs    map[model.BrokerID]model.BrokerEpoch // at which each peer was first seen, or last responded
+	restarted []model.BrokerID
 }
 
 type peerCheck struct {
-	stop    context.CancelFunc
-	failing atomic.Pointer[time.Time] // since when; nil if the peer responds
+	stop      context.CancelFunc
+	failing   atomic.Pointer[time.Time] // since when; nil if the peer responds
+	responded atomic.Bool
 }
 
 // update starts and stops checks, and returns silent together with the peers that do not respond.
@@ -52,9 +57,13 @@ func (c *peerChecks) update(img *metadata.Image, states health.States, silent ma
 			probed = append(probed, s.Broker)
 		}
 	}
-	wanted := probed
+	c.restarted = nil
+	if c.h.Heeded() {
+		c.restarted = c.findRestarted(img, b.cfg.Self)
+	}
+	wanted := slices.Concat(probed, c.restarted)
 	if c.h.mayBeSuperseded(img) {
-		wanted = slices.Concat(probed, witnesses(img.LiveBrokers(), b.cfg.Self, now))
+		wanted = slices.Concat(wanted, witnesses(img.LiveBrokers(), b.cfg.Self, now))
 	}
 	for id, check := range c.running {
 		if !slices.Contains(wanted, id) {
@@ -118,6 +127,7 @@ func (h *Health) poll(ctx context.Context, id model.BrokerID, check *peerCheck) 
 		view, err := h.ask(ctx, id, &conn)
 		if err == nil && view.ClusterID == h.cfg.ClusterID {
 			check.failing.Store(nil)
+			check.responded.Store(true)
 			h.peers.reached.Store(true)
 			h.maybeSuperseded(id, view)
 		} else {

@@ -85,6 +85,8 @@ func (c *Core) electOne(t *step, where ref, typ ElectionType) Result {
 		return fail(PreferredLeaderUnavailable, "the preferred replica %d is degraded or on probation", p.Replicas[0])
 	case typ == ElectPreferred && ch.next.Leader != p.Replicas[0] && el.rank(p, p.Replicas[0]) != placement.RankNormal:
 		return fail(PreferredLeaderUnavailable, "the preferred replica %d is draining or in maintenance", p.Replicas[0])
+	case typ == ElectPreferred && ch.next.Leader != p.Replicas[0] && ch.unreached(p.Replicas[0]):
+		return fail(PreferredLeaderUnavailable, "other replicas cannot reach the preferred replica %d since its restart", p.Replicas[0])
 	case typ == ElectPreferred && ch.next.Leader != p.Replicas[0]:
 		return fail(PreferredLeaderUnavailable, "the preferred replica %d is offline or not in the ISR", p.Replicas[0])
 	case typ == ElectUnclean && ch.next.Leader == model.NoBroker:

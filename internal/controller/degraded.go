@@ -59,7 +59,11 @@ func (c *Core) anyHealth(is func(*brokerHealth) bool) bool {
 
 // applyHealth takes a broker's report, isolates at most one broker, and advances the sender's probation.
 func (c *Core) applyHealth(t *step, from model.BrokerID, s *session, r *health.Report) {
+	unreached := s.health.unreached()
 	s.health.record(r, t.env.Now)
+	if !slices.Equal(unreached, s.health.unreached()) {
+		c.outranked = true // a demoted leader may have a successor now
+	}
 	if placement.HealthStates(t.img) == "" && !c.anyHealth(symptomatic) {
 		return
 	}

@@ -124,7 +124,10 @@ func (ch *change) elect(el eligibility, b ballot) {
 	next := &ch.next
 	candidate := func(r model.BrokerID) bool { return el.acceptable(next, r) == Eligible && ch.electable(el, r) }
 	skipGaps := len(ch.core.gaps) > 0 && ch.hasCompleteCandidate(el)
-	able := func(r model.BrokerID) bool { return candidate(r) && !(skipGaps && ch.hasStartGap(r)) }
+	complete := func(r model.BrokerID) bool { return candidate(r) && !(skipGaps && ch.hasStartGap(r)) }
+	able := func(r model.BrokerID) bool {
+		return complete(r) && !(ch.unreached(r) && ch.hasReachedCandidate(el, complete))
+	}
 	best := el.bestRank(next, able)
 	valid := func(r model.BrokerID) bool { return able(r) && el.rank(next, r) == best }
 	switch {

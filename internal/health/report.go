@@ -35,6 +35,8 @@ type Report struct {
 
 	Followers   []Follower `json:"followers,omitempty"`   // of the partitions that it leads, by ID
 	Unreachable []Silence  `json:"unreachable,omitempty"` // brokers that it tries to reach, by ID
+	// Unreached are the brokers that it has failed to reach since they restarted, by ID. This isolates no broker.
+	Unreached []model.BrokerID `json:"unreached,omitempty"`
 
 	Clients *Clients `json:"clients,omitempty"` // only with Isolate
 }
@@ -73,6 +75,9 @@ func (r *Report) symptoms() (key string) {
 	}
 	for _, s := range r.Unreachable {
 		key += fmt.Sprint(" silent ", s.Broker)
+	}
+	for _, id := range r.Unreached {
+		key += fmt.Sprint(" unreached ", id)
 	}
 	if r.Clients != nil && slices.ContainsFunc(r.Clients.Hosts, func(h ClientHost) bool {
 		return blocksClients(h) && h.For >= cutOffLimit

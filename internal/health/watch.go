@@ -24,6 +24,7 @@ type Sample struct {
 	Scheduling  time.Duration
 	Followers   map[model.BrokerID]time.Duration // the longest round of each, unfinished ones included
 	Silent      map[model.BrokerID]time.Duration
+	Unreached   []model.BrokerID
 	Clients     *Clients
 }
 
@@ -52,6 +53,7 @@ func (w *Watch) Observe(s Sample) (r *Report, urgent bool) {
 	r.Jitter = w.jitter.observe(s.Scheduling, s.Now)
 	r.Followers = w.observeFollowers(&s)
 
+	r.Unreached = s.Unreached
 	running := w.clock.advance(s.Now)
 	for id, d := range s.Silent {
 		if d = min(d, running); d >= minSilence {
