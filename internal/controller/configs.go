@@ -218,6 +218,9 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 	if res := c.admitIntent(t, r, old, now); res.Failed() {
 		return res
 	}
+	if r == placement.Resource {
+		c.grantRestartLocks(t, old, now)
+	}
 	overrideDisabling(t, r, now)
 	if storedRelax {
 		t.emit(configRecord(r, metadata.RelaxRacksConfig, nil))

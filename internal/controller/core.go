@@ -57,6 +57,7 @@ type Core struct {
 	unfinished map[model.BrokerID]fencing // being fenced, or fenced and maybe still in ISRs
 
 	outranked bool // a demoted broker may still lead where another could
+	restarts  restartLocks
 
 	lackingRacks   map[model.TopicIDPartition]time.Time // since when; tracked only with a relaxation delay
 	nextRackReview time.Time
@@ -94,6 +95,7 @@ func (c *Core) Activate(img *metadata.Image, epoch model.LeaderEpoch, env Env) [
 		}
 	}
 	c.outranked = len(demoted(img)) > 0
+	c.restarts.watch(img.Configs[placement.Resource], env.Now)
 	c.nextRebalance = env.Now.Add(c.cfg.RebalanceInterval)
 	c.nextUnclean = env.Now.Add(c.cfg.UncleanInterval)
 	c.nextNoOp = env.Now.Add(c.cfg.NoOpInterval)
@@ -124,6 +126,7 @@ func (c *Core) Resign() {
 	c.reports = map[model.TopicIDPartition]*logReports{}
 	c.full = map[model.BrokerID][]model.DirectoryID{}
 	c.gaps = nil
+	c.restarts = restartLocks{}
 }
 
 // View is the image that the next decision will see: committed state and overlay.
@@ -148,6 +151,7 @@ func (c *Core) Abandon(committed *metadata.Image) {
 	c.pending = nil
 	c.rebase(committed)
 	c.outranked = len(demoted(committed)) > 0
+	c.restarts.watch(committed.Configs[placement.Resource], c.now)
 	c.findUnfinished(committed)
 }
 

@@ -44,6 +44,8 @@ func (c *Core) Tick(env Env) []metadata.Record {
 		c.sweepUnclean(t)
 	case c.reviewsRacks() && !env.Now.Before(c.nextRackReview):
 		c.reviewRacks(t)
+	case c.restarts.dueBy(env.Now):
+		c.reviewRestartLocks(t)
 	case c.tokensDue(env.Now):
 		c.sweepTokens(t)
 	case c.cfg.NoOpInterval > 0 && !env.Now.Before(c.nextNoOp):
@@ -73,6 +75,9 @@ func (c *Core) NextTick() time.Time {
 	}
 	if c.reviewsRacks() && c.nextRackReview.Before(next) {
 		next = c.nextRackReview
+	}
+	if c.restarts.dueBy(next) {
+		next = c.restarts.nextReview
 	}
 	if _, s := c.stalest(); s != nil {
 		if due := c.due(s); due.Before(next) {

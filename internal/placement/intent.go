@@ -124,7 +124,13 @@ type Drain struct {
 }
 
 // Maintenance describes how a node was admitted to maintenance mode.
-type Maintenance struct{ AcceptUnavoidable bool }
+type Maintenance struct {
+	AcceptUnavoidable bool
+	Restart           RestartLock // zero if an operator ends the mode
+}
+
+// IsRestart reports whether the mode ends by itself.
+func (m Maintenance) IsRestart() bool { return m.Restart.Lifetime > 0 }
 
 // Intent is the parsed form of the placement configs. Build it with ParseIntent.
 type Intent struct {
@@ -282,6 +288,9 @@ func parseDrain(value string) (Drain, bool) {
 }
 
 func parseMaintenance(value string) (Maintenance, bool) {
+	if lock, ok := parseRestartLock(value); ok {
+		return Maintenance{AcceptUnavoidable: true, Restart: lock}, true
+	}
 	m := Maintenance{AcceptUnavoidable: strings.TrimSpace(value) == AcceptUnavoidable}
 	return m, m.AcceptUnavoidable || isTrue(value)
 }
