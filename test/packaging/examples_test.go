@@ -33,6 +33,7 @@ var parsedOnly = []string{"dev", "server", "storage adopt", "storage release", "
 	"mirrors create", "mirrors alter", "mirrors describe", "mirrors pause", "mirrors resume", "mirrors delete", "mirrors verify",
 	"mirrors promote", "mirrors failover", "mirrors failback", "mirrors switch", "mirrors revert",
 	"tokens add", "tokens delete", "tokens list", "tokens renew", "kubernetes rack", "kubernetes address",
+	"kubernetes hold", "kubernetes pre-stop", "kubernetes can-remove",
 	"dev kill", "dev pause", "dev resume", "dev restart", "tiered drill", "lost-found export-deleted"}
 
 // examples runs the examples of every help text in a shell, as they are typed.

@@ -30,6 +30,14 @@ func addCredentials(c *cobra.Command, dir *string) {
 		"directory with the service account's token and ca.crt")
 }
 
+// apiError is a response other than 200.
+type apiError struct {
+	code    int
+	message string
+}
+
+func (e apiError) Error() string { return e.message }
+
 // get reads an object from the API server, as the pod's service account.
 func get(ctx context.Context, env command.Env, credentials, path string, object any) error {
 	host, port := command.LookupEnv(env.Environ, "KUBERNETES_SERVICE_HOST"), command.LookupEnv(env.Environ, "KUBERNETES_SERVICE_PORT")
@@ -60,7 +68,7 @@ func get(ctx context.Context, env command.Env, credentials, path string, object 
 	if resp.StatusCode != http.StatusOK {
 		var failure struct{ Message string }
 		_ = body.Decode(&failure) // the status is enough
-		return fmt.Errorf("the API server returned %s: %s", resp.Status, failure.Message)
+		return apiError{resp.StatusCode, fmt.Sprintf("the API server returned %s: %s", resp.Status, failure.Message)}
 	}
 	return body.Decode(object)
 }

@@ -36,7 +36,7 @@ account may get nodes. If the node lacks the label, the file is empty.`,
 	_ = rack.MarkFlagRequired("node")
 	_ = rack.MarkFlagRequired("file")
 	c := &cobra.Command{Use: "kubernetes", Short: "Prepare a node that runs in a Kubernetes pod"}
-	c.AddCommand(rack, newAddress(env))
+	c.AddCommand(rack, newAddress(env), newHold(env), newPreStop(env), newCanRemove(env))
 	return c
 }
 
