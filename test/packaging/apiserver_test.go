@@ -145,6 +145,7 @@ func (c *controlPlane) must(method, path string, in, out any) {
 }
 
 func (c *controlPlane) helm(args ...string) (string, error) {
+	args = append(args, "--no-hooks") // no controller runs jobs here; test/kubernetes covers them
 	cmd := exec.Command(filepath.Join(c.programs, "helm"), args...)
 	cmd.Env = []string{"HOME=" + c.dir, "KUBECONFIG=" + filepath.Join(c.dir, "kubeconfig"), "HELM_NAMESPACE=" + namespace}
 	out, err := cmd.CombinedOutput()

@@ -42,6 +42,16 @@ func TestChartValues(t *testing.T) {
 		{"resources: {limits: {memory: 2048}}", "use Mi or Gi", true},
 		{"minReadySeconds: 11", "successThreshold: 4\n", false},
 		{"minReadySeconds: 300", "successThreshold: 7\n", false},
+		{"podLabels: {identity: true}", `"identity": "true"`, false},
+		{"podLabels: {app.kubernetes.io/name: x}", "managed by the chart", true},
+		{"serviceAccount: {annotations: {role: tiered}}", `"role": "tiered"`, false},
+		{`extraObjects: ["{kind: Extra, name: {{ .Release.Name }} }"]`, "kind: Extra, name: tidemark", false},
+		{"hold: [0, 2]", `hold: "0 2"`, false},
+		{"hold: [3]", "no pod has the node ID 3", true},
+		{"image: {tag: v0.4.0}", "can-stop, self", false},
+		{"{replicas: 1, dedicatedControllers: {enabled: true}}", "1002@tidemark-controller-1002.", false},
+		{"{external: {type: NodePort, securityProtocol: PLAINTEXT}, sasl: {secretName: s}}", "without authentication", true},
+		{"external: {type: NodePort, securityProtocol: SASL_SSL}", "requires external.tlsSecretName", true},
 		{"replicationFactor: 2", "default.replication.factor=2\n", false},
 		{"replicationFactor: 4", "must not exceed replicas=3", true},
 		{"external: {type: NodePort}", "without authentication", true},
@@ -75,11 +85,11 @@ func podTemplate(t *testing.T, values string) any {
 func TestScalingKeepsThePodTemplate(t *testing.T) {
 	level.Long(t)
 	for _, values := range []string{"controllers: 1\n", "controllers: 1\nexternal: {type: LoadBalancer, allowUnauthenticated: true}\n"} {
-		one := podTemplate(t, values+"replicas: 1")
-		if !reflect.DeepEqual(one, podTemplate(t, values+"replicas: 4")) {
-			t.Errorf("scaling up restarts the pods with %s", values)
+		three := podTemplate(t, values+"replicas: 3")
+		if !reflect.DeepEqual(three, podTemplate(t, values+"replicas: 4\nhold: [1]")) {
+			t.Errorf("scaling up or a hold restarts the pods with %s", values)
 		}
-		if reflect.DeepEqual(one, podTemplate(t, values+"replicas: 4\nreplicationFactor: 3")) {
+		if reflect.DeepEqual(three, podTemplate(t, values+"replicas: 4\nreplicationFactor: 2")) {
 			t.Errorf("a new replicationFactor restarts no pod with %s", values)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 type pod struct {
 	Metadata struct {
 		Name, UID, DeletionTimestamp string
-		Labels                       map[string]string
+		Labels, Annotations          map[string]string
 	}
 	Spec struct {
 		NodeName, ServiceAccountName  string
@@ -58,6 +58,12 @@ type podVolume struct {
 		SecretName  string
 		DefaultMode os.FileMode
 	}
+	DownwardAPI struct {
+		Items []struct {
+			Path     string
+			FieldRef struct{ FieldPath string }
+		}
+	}
 	Projected           struct{ Sources []podVolume }
 	ServiceAccountToken struct{ Path string }
 }
@@ -92,6 +98,10 @@ func (k *kubelet) fill(p pod, v podVolume, dir string) error {
 	}
 	for name, content := range secret.Data {
 		write(name, string(content), v.Secret.DefaultMode)
+	}
+	for _, item := range v.DownwardAPI.Items {
+		annotation := strings.TrimSuffix(strings.TrimPrefix(item.FieldRef.FieldPath, "metadata.annotations['"), "']")
+		write(item.Path, p.Metadata.Annotations[annotation], 0o644)
 	}
 	for _, source := range v.Projected.Sources {
 		errs = append(errs, k.fill(p, source, dir))

@@ -2,6 +2,9 @@ image:
   repository: tidemark
   # Defaults to the chart's appVersion.
   tag: ""
+  # The image's release, such as "0.4", if it is older than 0.5 and the tag does not show that.
+  # Such an image has no restart lock, hold or scale-down check.
+  release: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -9,12 +12,33 @@ image:
 replicas: 3
 # The first pods are also the controllers. This cannot change after the installation.
 controllers: 3
+dedicatedControllers:
+  # Runs the controllers in a StatefulSet of their own, with node IDs from 1000. This cannot change after the installation.
+  enabled: false
+  size: 5Gi
+  # These default to the brokers' values.
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
 # The default for new topics, including the internal ones; min.insync.replicas is one less. If it is null,
 # an installation takes 3, or replicas if that is lower, and scaling up keeps it.
 replicationFactor: null
 # Defaults to an ID derived from the namespace and the release name.
 clusterId: ""
 clusterDomain: cluster.local
+# Brokers advertise one ClusterIP service each, so a restart changes no address.
+# The certificate must also cover POD.NAMESPACE.svc.CLUSTERDOMAIN.
+stableAddresses: false
+
+# Node IDs whose pods, once deleted, return idle for offline commands. A change restarts no pod.
+hold: []
+
+upgrade:
+  # A pod gets the new revision only when you delete it. Use this to repair a pod that is not ready.
+  manual: false
+  # Skips the checks of settings, pod readiness and scaling down.
+  skipChecks: false
 
 # Settings for server.properties, such as log.retention.hours: 72. A change restarts the pods.
 # Quote a value that YAML would change: 010, on, off, or a number of more than 15 digits.
@@ -22,8 +46,14 @@ config: {}
 
 external:
   # NodePort or LoadBalancer adds a listener for clients outside Kubernetes, with one service per pod
-  # and one for bootstrapping. It has the security protocol of the other listeners.
+  # and one for bootstrapping.
   type: ""
+  # PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. Defaults to that of the other listeners.
+  securityProtocol: ""
+  # These default to tls.secretName, tls.clientAuth and SCRAM-SHA-512.
+  tlsSecretName: ""
+  clientAuth: ""
+  saslMechanisms: []
   # The host that each broker advertises, with $(POD_INDEX), $(POD_NAME) or $(NODE_NAME). Defaults to
   # the IP address of the pod's Kubernetes node, or the address of its load balancer.
   host: ""
@@ -46,6 +76,11 @@ extraEnv: []
 extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
+# Further manifests, as objects or strings. Strings are rendered as templates.
+extraObjects: []
+
+serviceAccount:
+  annotations: {}
 
 rack:
   # Sets broker.rack from a label of the pod's Kubernetes node, and spreads the pods over its values.
@@ -116,6 +151,7 @@ podSecurityContext:
     type: RuntimeDefault
 
 podAnnotations: {}
+podLabels: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []

@@ -68,9 +68,47 @@ CLIENT://:9092,INTERNAL://:9094{{ if include "tidemark.external" . }},EXTERNAL:/
 {{- .Values.replicationFactor | default (min ($had | default 3) .Values.replicas) | int }}
 {{- end }}
 
-{{/* A change of this restarts the pods. It leaves out all that follows from the number of replicas. */}}
-{{- define "tidemark.checksum" -}}
-{{- include "tidemark.serverProperties" . | replace (include "tidemark.replication" .) (.Values.replicationFactor | default 0 | int | toString) | sha256sum }}
+{{- define "tidemark.externalProtocol" -}}
+{{- (.Values.external).securityProtocol | default (include "tidemark.protocol" .) -}}
+{{- end }}
+
+{{- define "tidemark.externalClientAuth" -}}
+{{- (.Values.external).clientAuth | default .Values.tls.clientAuth -}}
+{{- end }}
+
+{{/* "true" if the image predates the commands pre-stop, hold and can-remove. */}}
+{{- define "tidemark.oldImage" -}}
+{{- if regexMatch "^(v?0[.][1-4]([.][0-9]+)?|bb85bf92?|c9e85011?)(@.*)?$" (.Values.image.release | default .Values.image.tag) }}true{{ end }}
+{{- end }}
+
+{{/* Labels or annotations, whose values must be strings. */}}
+{{- define "tidemark.strings" -}}
+{{- range $key, $value := . }}
+{{ quote $key }}: {{ include "tidemark.scalar" $value | quote }}
+{{- end }}
+{{- end }}
+
+{{- define "tidemark.controllerName" -}}
+{{ include "tidemark.name" . | trunc 41 | trimSuffix "-" }}-controller
+{{- end }}
+
+{{/*
+The StatefulSets as a JSON array: the brokers, then any dedicated controllers. The templates of a pod
+expect one of them as .pool, beside .Values, .Release and .Chart.
+*/}}
+{{- define "tidemark.pools" -}}
+{{- $brokers := pick .Values "replicas" "resources" "nodeSelector" "tolerations" "affinity" }}
+{{- $pools := list (merge (dict "name" (include "tidemark.name" .) "brokers" true "first" 0 "size" .Values.persistence.size "selector" (include "tidemark.selector" .)) $brokers) }}
+{{- if (.Values.dedicatedControllers).enabled }}
+{{- $own := .Values.dedicatedControllers }}
+{{- $selector := printf "app.kubernetes.io/name: tidemark-controller\napp.kubernetes.io/instance: %q" .Release.Name }}
+{{- $pool := dict "name" (include "tidemark.controllerName" .) "brokers" false "first" 1000 "replicas" .Values.controllers "size" ($own.size | default "5Gi") "selector" $selector }}
+{{- range list "resources" "nodeSelector" "tolerations" "affinity" }}
+{{- $_ := set $pool . (index $own . | default (index $brokers .)) }}
+{{- end }}
+{{- $pools = append $pools $pool }}
+{{- end }}
+{{- toJson $pools }}
 {{- end }}
 
 {{- define "tidemark.podEnv" -}}
@@ -89,12 +127,27 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities:
     drop: [ALL]
-resources: {{- toYaml .Values.resources | nindent 2 }}
+resources: {{- toYaml .pool.resources | nindent 2 }}
 {{- end }}
 
 {{- define "tidemark.validate" -}}
 {{- $controllers := int .Values.controllers }}
-{{- if or (lt $controllers 1) (lt (int .Values.replicas) $controllers) }}
+{{- $dedicated := (.Values.dedicatedControllers).enabled | default false }}
+{{- if and (include "tidemark.oldImage" .) (or $dedicated .Values.hold) }}
+{{- fail "hold and dedicatedControllers require an image of release 0.5 or later" }}
+{{- end }}
+{{- range .Values.hold }}
+{{- $isController := and $dedicated (ge (int .) 1000) (lt (int .) (add 1000 $controllers)) }}
+{{- if not (or $isController (lt (int .) (int $.Values.replicas))) }}
+{{- fail (printf "hold: no pod has the node ID %d" (int .)) }}
+{{- end }}
+{{- end }}
+{{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" }}
+{{- if hasKey ($.Values.podLabels | default dict) . }}
+{{- fail (printf "podLabels: %s is managed by the chart; remove it" .) }}
+{{- end }}
+{{- end }}
+{{- if and (not $dedicated) (lt (int .Values.replicas) $controllers) }}
 {{- fail (printf "controllers=%d must be between 1 and replicas=%d" $controllers (int .Values.replicas)) }}
 {{- end }}
 {{- if and (ne .Values.tls.clientAuth "none") (not .Values.tls.secretName) }}
@@ -105,7 +158,18 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
 {{- end }}
 {{- if include "tidemark.external" . }}
 {{- $external := .Values.external }}
-{{- if not (or .Values.sasl.secretName (eq .Values.tls.clientAuth "required") $external.allowUnauthenticated) }}
+{{- $tls := hasSuffix "SSL" (include "tidemark.externalProtocol" .) }}
+{{- $sasl := hasPrefix "SASL" (include "tidemark.externalProtocol" .) }}
+{{- if and $tls (not (or $external.tlsSecretName .Values.tls.secretName)) }}
+{{- fail "external.securityProtocol requires external.tlsSecretName or tls.secretName" }}
+{{- end }}
+{{- if and (not $tls) (or $external.tlsSecretName $external.clientAuth) }}
+{{- fail "external.tlsSecretName and external.clientAuth require external.securityProtocol=SSL or SASL_SSL" }}
+{{- end }}
+{{- if and (not $sasl) $external.saslMechanisms }}
+{{- fail "external.saslMechanisms requires external.securityProtocol=SASL_SSL or SASL_PLAINTEXT" }}
+{{- end }}
+{{- if not (or $sasl (and $tls (eq (include "tidemark.externalClientAuth" .) "required")) $external.allowUnauthenticated) }}
 {{- fail "external.type would expose the cluster without authentication; use sasl.secretName or tls.clientAuth=required, or set external.allowUnauthenticated=true" }}
 {{- end }}
 {{- if and $external.host (eq $external.type "LoadBalancer") (not (regexMatch "[$][(]POD_(INDEX|NAME)[)]" $external.host)) }}
@@ -138,8 +202,8 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- with $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "tidemark.name" .) }}
-{{- range $key, $now := dict "controllers" (toString $controllers) "clusterId" (include "tidemark.clusterId" $) "protocol" (include "tidemark.protocol" $) }}
-{{- $was := get $installed.metadata.annotations (printf "tidemark/%s" $key) }}
+{{- range $key, $now := dict "dedicatedControllers" (toString $dedicated) "controllers" (toString $controllers) "clusterId" (include "tidemark.clusterId" $) "protocol" (include "tidemark.protocol" $) }}
+{{- $was := get $installed.metadata.annotations (printf "tidemark/%s" $key) | default "false" }}
 {{- if ne $was $now }}
 {{- fail (printf "%s cannot change from %s to %s: restarted pods could not rejoin the cluster" $key $was $now) }}
 {{- end }}

@@ -1,23 +1,33 @@
-{{/* The settings of every pod. Those of a controller are overridden by its node-N.properties. */}}
+{{/* The settings of a pool's pods. Those of a combined node are overridden by its node-N.properties. */}}
 {{- define "tidemark.serverProperties" -}}
 {{- $name := include "tidemark.name" . }}
 {{- $domain := include "tidemark.domain" . }}
 {{- $protocol := include "tidemark.protocol" . }}
 {{- $voters := list }}
 {{- range until (int .Values.controllers) }}
+{{- if ($.Values.dedicatedControllers).enabled }}
+{{- $voters = append $voters (printf "%[1]d@%[2]s-%[1]d.%[2]s-nodes.%[3]s.svc.%[4]s:9093" (add 1000 .) (include "tidemark.controllerName" $) $.Release.Namespace $.Values.clusterDomain) }}
+{{- else }}
 {{- $voters = append $voters (printf "%d@%s-%d.%s:9093" . $name . $domain) }}
 {{- end }}
-{{- $external := include "tidemark.external" . }}
+{{- end }}
+{{- $external := and .pool.brokers (include "tidemark.external" .) }}
+{{- $externalProtocol := include "tidemark.externalProtocol" . }}
 {{- $hosts := list (printf "%s.%s" $name .Release.Namespace) (printf "*.%s.svc" .Release.Namespace) (printf "*.%s.svc.%s" .Release.Namespace .Values.clusterDomain) -}}
 tidemark.image.conventions.enable=true
 tidemark.include.optional=/run/tidemark/rack.properties,/etc/tidemark/config/node-${env:POD_INDEX}.properties
 node.id=${env:POD_INDEX}
-process.roles=broker
 log.dirs=/var/lib/kafka/data
+{{- if .pool.brokers }}
+process.roles=broker
 listeners={{ include "tidemark.listeners" . }}
 advertised.listeners={{ include "tidemark.advertised" . }}
+{{- else }}
+process.roles=controller
+listeners=CONTROLLER://:9093
+{{- end }}
 listener.security.protocol.map=CLIENT:{{ $protocol }},INTERNAL:{{ $protocol }},CONTROLLER:{{ $protocol }}
-{{- if $external }},EXTERNAL:{{ $protocol }}{{ end }}
+{{- if $external }},EXTERNAL:{{ $externalProtocol }}{{ end }}
 inter.broker.listener.name=INTERNAL
 controller.listener.names=CONTROLLER
 controller.quorum.voters={{ join "," $voters }}
@@ -35,9 +45,8 @@ tidemark.http.metrics.users=${dir:/etc/tidemark/http:username}:${dir:/etc/tidema
 {{- end }}
 {{- if .Values.tls.secretName }}
 {{ include "tidemark.stores" . }}
+{{- if .pool.brokers }}
 listener.name.client.ssl.client.auth={{ .Values.tls.clientAuth }}
-{{- if $external }}
-listener.name.external.ssl.client.auth={{ .Values.tls.clientAuth }}
 {{- end }}
 {{- if not .Values.sasl.secretName }}
 listener.name.internal.ssl.client.auth=required
@@ -53,6 +62,19 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users={{ append .Values.sasl.superUsers "User:${dir:/etc/tidemark/sasl:username}" | join ";" }}
 {{- end }}
 {{- end }}
+{{- if and $external (hasSuffix "SSL" $externalProtocol) }}
+listener.name.external.ssl.client.auth={{ include "tidemark.externalClientAuth" . }}
+{{- if .Values.external.tlsSecretName }}
+listener.name.external.ssl.keystore.key=${dir:/etc/tidemark/external-tls:tls.key}
+listener.name.external.ssl.keystore.certificate.chain=${dir:/etc/tidemark/external-tls:tls.crt}
+{{- if ne (include "tidemark.externalClientAuth" .) "none" }}
+listener.name.external.ssl.truststore.location=/etc/tidemark/external-tls/ca.crt
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and $external (hasPrefix "SASL" $externalProtocol) (or .Values.external.saslMechanisms (not .Values.sasl.secretName)) }}
+listener.name.external.sasl.enabled.mechanisms={{ .Values.external.saslMechanisms | default (list "SCRAM-SHA-512") | join "," }}
+{{- end }}
 {{- range $key, $value := .Values.config }}
 {{- if not (kindIs "invalid" $value) }}
 {{ $key }}={{ include "tidemark.value" $value }}
@@ -61,7 +83,8 @@ super.users={{ append .Values.sasl.superUsers "User:${dir:/etc/tidemark/sasl:use
 {{- end }}
 
 {{- define "tidemark.advertised" -}}
-{{- $domain := include "tidemark.domain" . -}}
+{{- $domain := include "tidemark.domain" . }}
+{{- if .Values.stableAddresses }}{{ $domain = printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain }}{{ end -}}
 CLIENT://${env:POD_NAME}.{{ $domain }}:9092,INTERNAL://${env:POD_NAME}.{{ $domain }}:9094
 {{- end }}
 
@@ -103,7 +126,7 @@ ssl.truststore.location=/etc/tidemark/tls/ca.crt
 
 {{/* For commands that run in a pod. They authenticate as the node. */}}
 {{- define "tidemark.clientProperties" -}}
-bootstrap.servers=${env:POD_NAME}.{{ include "tidemark.domain" . }}:9092
+bootstrap.servers={{ if .pool.brokers }}${env:POD_NAME}.{{ include "tidemark.domain" . }}:9092{{ else }}{{ include "tidemark.seeds" . }}{{ end }}
 security.protocol={{ include "tidemark.protocol" . }}
 {{- if .Values.tls.secretName }}
 {{ include "tidemark.stores" . }}
@@ -111,5 +134,23 @@ security.protocol={{ include "tidemark.protocol" . }}
 {{- if .Values.sasl.secretName }}
 sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="${dir:/etc/tidemark/sasl:username}" password="${dir:/etc/tidemark/sasl:password}";
+{{- end }}
+{{- end }}
+
+{{/* The first three brokers, whether or not they exist, so that scaling changes nothing. The certificate may not cover the bootstrap service. */}}
+{{- define "tidemark.seeds" -}}
+{{- range until 3 }}{{ if . }},{{ end }}{{ include "tidemark.name" $ }}-{{ . }}.{{ include "tidemark.domain" $ }}:9092{{ end }}
+{{- end }}
+
+{{/* The files in /etc/tidemark/config, by name. */}}
+{{- define "tidemark.files" -}}
+server.properties: | {{- include "tidemark.serverProperties" . | nindent 2 }}
+client.properties: | {{- include "tidemark.clientProperties" . | nindent 2 }}
+{{- if not (.Values.dedicatedControllers).enabled }}
+{{- range until (int .Values.controllers) }}
+node-{{ . }}.properties: |
+  process.roles=broker,controller
+  listeners={{ include "tidemark.listeners" $ }},CONTROLLER://:9093
+{{- end }}
 {{- end }}
 {{- end }}

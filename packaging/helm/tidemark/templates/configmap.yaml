@@ -10,11 +10,20 @@ metadata:
     tidemark/clusterId: {{ include "tidemark.clusterId" . | quote }}
     tidemark/protocol: {{ include "tidemark.protocol" . }}
     tidemark/httpAuthorization: {{ include "tidemark.httpAuthorization" . | default "false" | quote }}
+    tidemark/dedicatedControllers: {{ (.Values.dedicatedControllers).enabled | default false | quote }}
 data:
-  server.properties: | {{- include "tidemark.serverProperties" . | nindent 4 }}
-  client.properties: | {{- include "tidemark.clientProperties" . | nindent 4 }}
-  {{- range until (int .Values.controllers) }}
-  node-{{ . }}.properties: |
-    process.roles=broker,controller
-    listeners={{ include "tidemark.listeners" $ }},CONTROLLER://:9093
+  hold: {{ .Values.hold | default list | join " " | quote }}
+  {{- /* Only pods of chart 0.2 and earlier read their settings here. While one exists, these must not change. */}}
+  {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "tidemark.name" .) }}
+  {{- $inUse := false }}
+  {{- range until (int .Values.replicas) }}
+  {{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "tidemark.name" $) .) }}
+  {{- if not (dig "metadata" "annotations" "tidemark/server.properties" "" .) }}{{ $inUse = true }}{{ end }}
+  {{- end }}
+  {{- end }}
+  {{- if and $inUse $installed }}
+  {{- omit $installed.data "hold" | toYaml | nindent 2 }}
+  {{- else }}
+  {{- $pool := include "tidemark.pools" . | fromJsonArray | first }}
+  {{- include "tidemark.files" (set (pick $ "Values" "Release" "Chart") "pool" $pool) | nindent 2 }}
   {{- end }}

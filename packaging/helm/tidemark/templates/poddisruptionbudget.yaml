@@ -1,12 +1,15 @@
-{{- if .Values.podDisruptionBudget.enabled -}}
+{{- if .Values.podDisruptionBudget.enabled }}
+{{- range $pool := include "tidemark.pools" . | fromJsonArray }}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "tidemark.name" . }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels: {{- include "tidemark.labels" . | nindent 4 }}
+  name: {{ $pool.name }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels: {{- include "tidemark.labels" $ | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "tidemark.selector" . | nindent 6 }}
+    matchLabels: {{- $pool.selector | nindent 6 }}
+{{- end }}
 {{- end }}

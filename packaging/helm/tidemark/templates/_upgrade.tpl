@@ -1,0 +1,29 @@
+{{/*
+Fails if a rolling update of .pool, which has .existing pods, would stop a ready pod while another is down.
+Kubernetes replaces the pods from the highest index, and waits only for those that it has replaced.
+So pods that are down do no harm if they come first, as they do after an upgrade that broke them.
+*/}}
+{{- define "tidemark.checkReadiness" -}}
+{{- $down := "" }}
+{{- range until (int .existing) }}
+{{- $name := printf "%s-%d" $.pool.name (add $.pool.first .) }}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace $name }}
+{{- $ready := false }}
+{{- range dig "status" "conditions" list $pod }}
+{{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}{{ $ready = true }}{{ end }}
+{{- end }}
+{{- if not $ready }}
+{{- $down = printf "%s is not ready (%s)" $name (dig "status" "phase" "missing" $pod) }}
+{{- else if $down }}
+{{- fail (printf "pod %s, and the upgrade would also stop %s. Wait until it is ready. If this upgrade repairs it, add --set upgrade.manual=true, delete the pod, and then set upgrade.manual=false" $down $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Fails with the procedure where the API server would reject a part of the upgrade. */}}
+{{- define "tidemark.checkSize" -}}
+{{- $was := dig "metadata" "annotations" "tidemark/size" .pool.size .installed }}
+{{- if ne $was .pool.size }}
+{{- fail (printf "an upgrade cannot change the volume size from %s to %s. Grow each claim with kubectl patch pvc, run kubectl delete statefulset %s -n %s --cascade=orphan, and upgrade again" $was .pool.size .pool.name .Release.Namespace) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,89 @@
+{{- /* An upgrade that neither changes nor removes pods is not checked, so hold works on any cluster. Nor is a rollback. */}}
+{{- if and .Release.IsUpgrade (not (.Values.upgrade).skipChecks) }}
+{{- range $pool := include "tidemark.pools" . | fromJsonArray }}
+{{- with set (pick $ "Values" "Release" "Chart") "pool" $pool }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $pool.name }}
+{{- $had := dig "spec" "replicas" $pool.replicas $installed | int }}
+{{- if not $installed }}
+{{- /* It was deleted with --cascade=orphan, to grow the volumes. */}}
+{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- if eq (.metadata.generateName | default "") (printf "%s-" $pool.name) }}
+{{- $had = max $had (sub (.metadata.name | splitList "-" | last | add1) $pool.first) | int }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $changes := ne (dig "metadata" "annotations" "tidemark/template" "" $installed) (include "tidemark.pod" . | sha256sum) }}
+{{- $wasManual := eq (dig "spec" "updateStrategy" "type" "" $installed) "OnDelete" }}
+{{- $shrinks := and $pool.brokers (gt $had (int $pool.replicas)) (not (include "tidemark.oldImage" .)) }}
+{{- include "tidemark.checkSize" (set . "installed" $installed) }}
+{{- if and (or $changes $wasManual) (not (.Values.upgrade).manual) }}
+{{- include "tidemark.checkReadiness" (set . "existing" (min $had $pool.replicas)) }}
+{{- end }}
+{{- if or $changes $shrinks }}
+{{- $_ := set . "check" true }}
+{{- /* The job must fit beside the nodes. */}}
+{{- $_ := set $pool "resources" (dict "requests" (dict "cpu" "50m" "memory" "64Mi") "limits" (($pool.resources).limits | default dict)) }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $pool.name }}-check
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "tidemark.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  # For a missing image or secret. Helm's default timeout is 300 seconds.
+  activeDeadlineSeconds: 240
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      # The services and the disruption budget must not select this pod.
+      labels:
+        app.kubernetes.io/name: tidemark-check
+        app.kubernetes.io/instance: {{ .Release.Name | quote }}
+        {{- include "tidemark.strings" .Values.podLabels | indent 8 }}
+      annotations:
+        {{- include "tidemark.settingsAnnotations" . | indent 8 }}
+        tidemark/external-address: external.invalid:9095
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      restartPolicy: Never
+      serviceAccountName: {{ include "tidemark.name" . }}
+      enableServiceLinks: false
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
+      nodeSelector: {{- toYaml $pool.nodeSelector | nindent 8 }}
+      tolerations: {{- toYaml $pool.tolerations | nindent 8 }}
+      containers:
+        - name: settings
+          {{- include "tidemark.container" . | nindent 10 }}
+          args: [config, check, /etc/tidemark/config/server.properties]
+          {{- include "tidemark.nodeEnv" . | nindent 10 }}
+          volumeMounts: {{- include "tidemark.nodeMounts" . | nindent 12 }}
+        {{- if $shrinks }}
+        - name: scale-down
+          {{- include "tidemark.container" . | nindent 10 }}
+          args: [kubernetes, can-remove, {{ range untilStep (int $pool.replicas) $had 1 }}{{ quote . }}, {{ end -}}
+            --command-config, /etc/tidemark/config/client.properties, --bootstrap-server, {{ include "tidemark.seeds" . | quote }}]
+          {{- include "tidemark.nodeEnv" . | nindent 10 }}
+          volumeMounts: {{- include "tidemark.nodeMounts" . | nindent 12 }}
+        {{- end }}
+      volumes:
+        {{- include "tidemark.settingsVolumes" . | nindent 8 }}
+        - {name: data, emptyDir: {}}
+        - name: run
+          downwardAPI:
+            items:
+              - {path: external-address, fieldRef: {fieldPath: "metadata.annotations['tidemark/external-address']"}}
+        {{- range .Values.extraVolumes }}
+        {{- /* A node may have exclusive use of a claim. */}}
+        - {{ if .persistentVolumeClaim }}{name: {{ quote .name }}, emptyDir: {}}{{ else }}{{ toJson . }}{{ end }}
+        {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
