@@ -181,6 +181,9 @@ func (tr *tree) long() []*suite {
 		if s.name == "kafkasuite/TestQuotas" { // its clients must be fast enough to exceed their quotas
 			s.lane = alone
 		}
+		if s.is("kubernetes") { // each starts a whole Kubernetes cluster
+			s.lane = alone
+		}
 	}
 	all = append(all, split(byFile, suite{name: "kafka-4.3.1/", nodes: plainNodes, env: []string{"TIDEMARK_KAFKA=4.3.1"},
 		repeats: "the previous Kafka release"}, tr.where(func(t test) bool {

@@ -1,0 +1,173 @@
+package kubernetes
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"tidemark/test/apachekafka"
+	"tidemark/test/cluster"
+	"tidemark/test/level"
+	"tidemark/test/wait"
+)
+
+const (
+	firstID, mappedIDs = 700000, 65536 // as in inside.sh
+	repository         = "../.."
+	systemPath         = "/usr/sbin:/usr/bin"
+)
+
+var idMap = fmt.Sprintf("0 %d %d", firstID, mappedIDs)
+
+// confined reports whether the test runs beside its cluster. If not, it starts one, runs the test there, and returns false.
+func confined(t *testing.T) bool {
+	level.Long(t)
+	mapped, _ := os.ReadFile("/proc/self/uid_map")
+	if _, err := os.Stat("/lab/confined"); err == nil && strings.Join(strings.Fields(string(mapped)), " ") == idMap {
+		return true
+	}
+	if err := canConfine(); err != nil {
+		t.Skipf("cannot confine Kubernetes: %v", err)
+	}
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		apachekafka.Missing(t, "micromamba", err)
+	}
+	pid := startNamespaces(t, prepare(t))
+	mustRun(t, enter(pid, "bash", "inside.sh", "cluster", "a1", "b1", "c1"))
+	out, err := enter(pid, "/lab/bin/suite", "-test.v", "-test.timeout=30m", "-test.run=^"+t.Name()+"$").CombinedOutput()
+	t.Log("| " + strings.ReplaceAll(string(out), "\n", "\n| "))
+	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+		t.Errorf("the confined test did not pass: %v", err)
+	}
+	return false
+}
+
+func canConfine() error {
+	if os.Geteuid() != 0 || runtime.GOARCH != "amd64" {
+		return errors.New("the harness requires amd64, and root to map user IDs")
+	}
+	cgroups, _ := os.ReadFile("/proc/self/cgroup")
+	for _, name := range strings.Fields("cpu cpuacct cpuset memory pids devices freezer blkio") {
+		if !strings.Contains(string(cgroups), ":"+name+":") {
+			return fmt.Errorf("the kernel has no separate cgroup v1 hierarchy for %s", name)
+		}
+	}
+	if u, err := user.LookupId(fmt.Sprint(firstID)); err == nil {
+		return fmt.Errorf("user ID %d belongs to %s", firstID, u.Username)
+	}
+	delegated, _ := os.ReadFile("/etc/subuid")
+	for line := range strings.Lines(string(delegated)) {
+		var first, count int
+		name, ids, _ := strings.Cut(line, ":")
+		_, _ = fmt.Sscanf(ids, "%d:%d", &first, &count) // an invalid line delegates nothing
+		if first < firstID+mappedIDs && firstID < first+count {
+			return fmt.Errorf("/etc/subuid delegates user IDs from %d to %s", first, name)
+		}
+	}
+	if out, err := unshare("true").CombinedOutput(); err != nil {
+		return fmt.Errorf("an unprivileged user cannot create namespaces: %w: %s", err, out)
+	}
+	return nil
+}
+
+// prepare returns a directory with the tools, and with the cluster's root directory.
+func prepare(t *testing.T) string {
+	tools := mustRun(t, exec.Command("./fetch"))
+	dir, err := os.MkdirTemp("/var/tmp", "tidemark-kubernetes-") // the cluster's user cannot enter t.TempDir
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("bash", "test/kubernetes/prepare.sh", dir, tools, self, cluster.Binary(t),
+		cluster.BuildRelease(t, cluster.FourthRelease), cluster.FourthRelease, fmt.Sprint(firstID))
+	cmd.Dir = repository
+	mustRun(t, cmd)
+	return dir
+}
+
+// unshare drops root before it creates the namespaces, so that real root neither owns them nor is mapped in them.
+func unshare(command ...string) *exec.Cmd {
+	id := fmt.Sprint(firstID)
+	cmd := exec.Command("setpriv", append([]string{"--reuid", id, "--regid", id, "--clear-groups",
+		"unshare", "--user", "--net", "--mount", "--pid", "--cgroup", "--uts", "--ipc", "--fork", "--kill-child"}, command...)...)
+	cmd.Env, cmd.Dir, cmd.SysProcAttr = []string{"PATH=" + systemPath}, "/", &syscall.SysProcAttr{Setsid: true}
+	return cmd
+}
+
+// startNamespaces returns the ID of their first process. That exits at the end of its input, even if the test is
+// killed, and the kernel then kills all the others.
+func startNamespaces(t *testing.T, dir string) (pid string) {
+	cmd := unshare("sh", "-c", `read -r mapped && exec bash lab/inside.sh root "$0"`, filepath.Join(dir, "tools"))
+	var log strings.Builder
+	cmd.Dir, cmd.Stderr = filepath.Join(dir, "root"), &log
+	input, inputErr := cmd.StdinPipe()
+	states, outputErr := cmd.StdoutPipe()
+	if err := errors.Join(inputErr, outputErr); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	end := func() {
+		_ = input.Close()
+		_ = cmd.Wait()
+	}
+	t.Cleanup(end)
+	wait.For(t, time.Minute, func() error {
+		child, err := exec.Command("pgrep", "-P", fmt.Sprint(cmd.Process.Pid)).Output()
+		pid = strings.TrimSpace(string(child))
+		return err
+	})
+	for _, file := range []string{"gid_map", "uid_map"} {
+		if err := os.WriteFile(filepath.Join("/proc", pid, file), []byte(idMap+"\n"), 0); err != nil {
+			t.Skipf("cannot confine Kubernetes: %v", err)
+		}
+	}
+	fmt.Fprintln(input, "mapped")
+	var state string
+	_, _ = fmt.Fscanln(states, &state) // empty if the script has failed
+	if state != "confined" {
+		end()
+		t.Skipf("cannot confine Kubernetes: %s %s", state, &log)
+	}
+	return pid
+}
+
+func enter(pid string, command ...string) *exec.Cmd {
+	cmd := exec.Command("nsenter", append([]string{"-t", pid, "-U", "-n", "-m", "-p", "-C", "-u", "-i", "-r", "-w"}, command...)...)
+	cmd.Env = []string{"PATH=/lab/bin:/opt/k/bin:/opt/d/usr/bin:/opt/d/usr/sbin:" + systemPath, "HOME=/lab",
+		"KUBECONFIG=/lab/kubeconfig", "TIDEMARK_LONG=1"}
+	return cmd
+}
+
+// output returns a command's standard output. The error has all that the command printed.
+func output(cmd *exec.Cmd) (string, error) {
+	var messages strings.Builder
+	cmd.Stderr = &messages
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%w\n%s%s", err, out, &messages)
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+func mustRun(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	out, err := output(cmd)
+	if err != nil {
+		t.Fatalf("%s: %v", cmd, err)
+	}
+	return out
+}
