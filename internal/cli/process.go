@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/kafkatools"
+	"tidemark/internal/cli/kubernetes"
 	"tidemark/internal/cli/serve"
 )
 
@@ -29,5 +30,5 @@ func Main() int {
 			return Execute(ctx, env, args)
 		})
 	}
-	return command.ExitCode(Execute(context.Background(), env, os.Args[1:]))
+	return command.ExitCode(Execute(context.Background(), env, kubernetes.ChartArgs(env.Environ, os.Args[1:])))
 }

@@ -40,15 +40,16 @@ func TestUpgradeFromTheReleasedChart(t *testing.T) {
 	}
 	r := newRelease(t)
 	client := r.createSecrets()
-	r.install("/lab/released-chart", secured+`,image.tag=0.4,config.log\.retention\.hours=7171`)
+	r.install("/lab/released-chart", secured+`,image.tag=custom,config.log\.retention\.hours=7171`)
 	r.startLoad(client...)
 	r.rejects(mistyped, "log.retention.hours")
-	r.apply(`--set image.tag=test,config.num\.partitions=2`)
+	r.apply(`--set config.num\.partitions=2`) // the released image, whose tag does not show its release
 	if strings.Contains(r.run("kubectl get configmap tidemark -o jsonpath={.data}"), "num.partitions") {
 		t.Error("the old pods received the new settings")
 	}
+	r.apply("--set image.tag=test")
 	r.shows(tidemark("config get --broker 0 log.retention.hours"), "7171")
-	r.apply("--set-string image.tag=0.4")
+	r.apply("--set image.tag=custom")
 	r.run("helm rollback tidemark 1")
 	r.awaitRollout()
 	r.finish()

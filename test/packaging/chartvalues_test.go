@@ -48,7 +48,7 @@ func TestChartValues(t *testing.T) {
 		{`extraObjects: ["{kind: Extra, name: {{ .Release.Name }} }"]`, "kind: Extra, name: tidemark", false},
 		{"hold: [0, 2]", `hold: "0 2"`, false},
 		{"hold: [3]", "no pod has the node ID 3", true},
-		{"image: {tag: v0.4.0}", "can-stop, self", false},
+		{"image: {tag: custom}", `["/usr/bin/tidemark","can-stop","self",`, false},
 		{"{replicas: 1, dedicatedControllers: {enabled: true}}", "1002@tidemark-controller-1002.", false},
 		{"{external: {type: NodePort, securityProtocol: PLAINTEXT}, sasl: {secretName: s}}", "without authentication", true},
 		{"external: {type: NodePort, securityProtocol: SASL_SSL}", "requires external.tlsSecretName", true},

@@ -149,7 +149,7 @@ func (k *kubelet) sandbox(p pod, c podContainer, volumes map[string]string) (*sa
 		fields["metadata.labels['"+name+"']"] = value
 	}
 	for _, e := range c.Env {
-		s.env = append(s.env, e.Name+"="+e.Value+fields[e.ValueFrom.FieldRef.FieldPath])
+		s.env = append(s.env, e.Name+"="+s.expand(e.Value)+fields[e.ValueFrom.FieldRef.FieldPath])
 	}
 	errs := []error{exec.Command("cp", "-al", k.image+"/.", root).Run(), exec.Command("cp", "/etc/hosts", root+"/etc/").Run(),
 		os.Chmod(root, 0o755), unix.Mount(root, root, "", unix.MS_BIND, "")}
@@ -167,15 +167,19 @@ func (k *kubelet) sandbox(p pod, c podContainer, volumes map[string]string) (*sa
 
 func (s *sandbox) remove() { _ = unix.Unmount(s.root, unix.MNT_DETACH) }
 
+func (s *sandbox) expand(text string) string {
+	for _, kv := range s.env {
+		name, value, _ := strings.Cut(kv, "=")
+		text = strings.ReplaceAll(text, "$("+name+")", value)
+	}
+	return text
+}
+
 // command prepares a process in the container, with $(NAME) expanded.
 func (s *sandbox) command(words ...string) *exec.Cmd {
 	cmd := exec.Command(s.enter[0], s.enter[1:]...)
 	for _, word := range words {
-		for _, kv := range s.env {
-			name, value, _ := strings.Cut(kv, "=")
-			word = strings.ReplaceAll(word, "$("+name+")", value)
-		}
-		cmd.Args = append(cmd.Args, word)
+		cmd.Args = append(cmd.Args, s.expand(word))
 	}
 	cmd.Env, cmd.SysProcAttr = s.env, &syscall.SysProcAttr{Setpgid: true}
 	return cmd

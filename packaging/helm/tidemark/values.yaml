@@ -2,9 +2,6 @@ image:
   repository: tidemark
   # Defaults to the chart's appVersion.
   tag: ""
-  # The image's release, such as "0.4", if it is older than 0.5 and the tag does not show that.
-  # Such an image has no restart lock, hold or scale-down check.
-  release: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -32,6 +29,7 @@ clusterDomain: cluster.local
 stableAddresses: false
 
 # Node IDs whose pods, once deleted, return idle for offline commands. A change restarts no pod.
+# An image older than 0.5 ignores this.
 hold: []
 
 upgrade:

@@ -76,11 +76,6 @@ CLIENT://:9092,INTERNAL://:9094{{ if include "tidemark.external" . }},EXTERNAL:/
 {{- (.Values.external).clientAuth | default .Values.tls.clientAuth -}}
 {{- end }}
 
-{{/* "true" if the image predates the commands pre-stop, hold and can-remove. */}}
-{{- define "tidemark.oldImage" -}}
-{{- if regexMatch "^(v?0[.][1-4]([.][0-9]+)?|bb85bf92?|c9e85011?)(@.*)?$" (.Values.image.release | default .Values.image.tag) }}true{{ end }}
-{{- end }}
-
 {{/* Labels or annotations, whose values must be strings. */}}
 {{- define "tidemark.strings" -}}
 {{- range $key, $value := . }}
@@ -133,9 +128,6 @@ resources: {{- toYaml .pool.resources | nindent 2 }}
 {{- define "tidemark.validate" -}}
 {{- $controllers := int .Values.controllers }}
 {{- $dedicated := (.Values.dedicatedControllers).enabled | default false }}
-{{- if and (include "tidemark.oldImage" .) (or $dedicated .Values.hold) }}
-{{- fail "hold and dedicatedControllers require an image of release 0.5 or later" }}
-{{- end }}
 {{- range .Values.hold }}
 {{- $isController := and $dedicated (ge (int .) 1000) (lt (int .) (add 1000 $controllers)) }}
 {{- if not (or $isController (lt (int .) (int $.Values.replicas))) }}

@@ -3,8 +3,18 @@
 {{- $name := include "tidemark.name" . }}
 {{- $external := and .pool.brokers (include "tidemark.external" .) }}
 {{- $rack := and .pool.brokers .Values.rack.enabled }}
-{{- $oldImage := include "tidemark.oldImage" . }}
-{{- $locks := and (not $oldImage) (gt (int .Values.shutdown.waitSeconds) 0) -}}
+{{- $wait := int .Values.shutdown.waitSeconds }}
+{{- $locks := gt $wait 0 }}
+{{- $hold := "kubernetes hold $(POD_INDEX) --file /etc/tidemark/shared/hold" }}
+{{- $preStop := printf "kubernetes pre-stop --command-config /etc/tidemark/config/client.properties --namespace %s --statefulset %s --credentials /etc/tidemark/hook-access --expiry %ds --timeout %ds" .Release.Namespace .pool.name (min 86400 (add .Values.shutdown.graceSeconds 300)) $wait }}
+{{- $holdEnv := dict }}
+{{- $hookEnv := dict }}
+{{- /* Dedicated controllers have no fallbacks, because an older image could not stop them safely. */}}
+{{- if .pool.brokers }}
+{{- $config := "--config /etc/tidemark/config/server.properties" }}
+{{- $holdEnv = dict "command" $hold "fallback" "version --" }}
+{{- $hookEnv = dict "command" (printf "%s %s" $preStop $config) "fallback" (printf "can-stop self %s --accept-unavoidable --wait --timeout %ds --" $config $wait) }}
+{{- end -}}
 metadata:
   labels: {{- .pool.selector | nindent 4 }}
     {{- include "tidemark.strings" .Values.podLabels | indent 4 }}
@@ -75,19 +85,17 @@ spec:
         - {name: run, mountPath: /run/tidemark}
         - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
     {{- end }}
-    {{- if not $oldImage }}
     - name: hold
       {{- include "tidemark.container" . | nindent 6 }}
-      args: [kubernetes, hold, $(POD_INDEX), --file, /etc/tidemark/shared/hold]
-      {{- include "tidemark.nodeEnv" . | nindent 6 }}
+      args: {{ $holdEnv.fallback | default $hold | splitList " " | toJson }}
+      {{- include "tidemark.nodeEnv" (merge $holdEnv .) | nindent 6 }}
       volumeMounts: {{- include "tidemark.nodeMounts" . | nindent 8 }}
         - {name: shared-state, mountPath: /etc/tidemark/shared, readOnly: true}
-    {{- end }}
   containers:
     - name: tidemark
       {{- include "tidemark.container" . | nindent 6 }}
       args: [server, /etc/tidemark/config/server.properties]
-      {{- include "tidemark.nodeEnv" . | nindent 6 }}
+      {{- include "tidemark.nodeEnv" (merge $hookEnv .) | nindent 6 }}
       ports:
         - {name: client, containerPort: 9092}
         - {name: controller, containerPort: 9093}
@@ -115,20 +123,12 @@ spec:
         # A rolling update with parallel pod management may ignore minReadySeconds. The limit is for the bootstrap service,
         # which has no endpoints until a pod is ready.
         successThreshold: {{ add 1 (div (add (min .Values.minReadySeconds 30) 4) 5) }}
-      {{- if gt (int .Values.shutdown.waitSeconds) 0 }}
+      {{- if $locks }}
       lifecycle:
         preStop:
           exec:
             # A ready pod may still be catching up, so the next one waits here for it.
-            {{- if $locks }}
-            command: [/usr/bin/tidemark, kubernetes, pre-stop, --command-config, /etc/tidemark/config/client.properties,
-              {{- if .pool.brokers }} --config, /etc/tidemark/config/server.properties,{{ end }}
-              --namespace, {{ quote .Release.Namespace }}, --statefulset, {{ .pool.name }}, --credentials, /etc/tidemark/hook-access,
-              --expiry, {{ min 86400 (add .Values.shutdown.graceSeconds 300) }}s, --timeout, {{ int .Values.shutdown.waitSeconds }}s]
-            {{- else }}
-            command: [/usr/bin/tidemark, can-stop, self, --config, /etc/tidemark/config/server.properties,
-              --accept-unavoidable, --wait, --timeout, {{ int .Values.shutdown.waitSeconds }}s]
-            {{- end }}
+            command: {{ $hookEnv.fallback | default $preStop | printf "/usr/bin/tidemark %s" | splitList " " | toJson }}
       {{- end }}
       volumeMounts: {{- include "tidemark.nodeMounts" . | nindent 8 }}
         {{- if $locks }}

@@ -14,7 +14,7 @@
 {{- end }}
 {{- $changes := ne (dig "metadata" "annotations" "tidemark/template" "" $installed) (include "tidemark.pod" . | sha256sum) }}
 {{- $wasManual := eq (dig "spec" "updateStrategy" "type" "" $installed) "OnDelete" }}
-{{- $shrinks := and $pool.brokers (gt $had (int $pool.replicas)) (not (include "tidemark.oldImage" .)) }}
+{{- $shrinks := and $pool.brokers (gt $had (int $pool.replicas)) }}
 {{- include "tidemark.checkSize" (set . "installed" $installed) }}
 {{- if and (or $changes $wasManual) (not (.Values.upgrade).manual) }}
 {{- include "tidemark.checkReadiness" (set . "existing" (min $had $pool.replicas)) }}
@@ -67,9 +67,10 @@ spec:
         {{- if $shrinks }}
         - name: scale-down
           {{- include "tidemark.container" . | nindent 10 }}
-          args: [kubernetes, can-remove, {{ range untilStep (int $pool.replicas) $had 1 }}{{ quote . }}, {{ end -}}
-            --command-config, /etc/tidemark/config/client.properties, --bootstrap-server, {{ include "tidemark.seeds" . | quote }}]
-          {{- include "tidemark.nodeEnv" . | nindent 10 }}
+          {{- $removed := untilStep (int $pool.replicas) $had 1 | join " " }}
+          {{- $canRemove := printf "kubernetes can-remove %s --command-config /etc/tidemark/config/client.properties --bootstrap-server %s" $removed (include "tidemark.seeds" .) }}
+          args: [version, "--"]
+          {{- include "tidemark.nodeEnv" (merge (dict "command" $canRemove "fallback" "version --") .) | nindent 10 }}
           volumeMounts: {{- include "tidemark.nodeMounts" . | nindent 12 }}
         {{- end }}
       volumes:
