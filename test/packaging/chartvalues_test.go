@@ -15,8 +15,9 @@ import (
 )
 
 // render runs helm template with a values file, in which Helm reads numbers as floats.
-func render(t *testing.T, values string) (string, error) {
+func render(t *testing.T, values string, flags ...string) (string, error) {
 	cmd := exec.Command(filepath.Join(kubernetesPrograms(t), "helm"), "template", "tidemark", chart, "--values", "-")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Env, cmd.Stdin = []string{"HOME=" + t.TempDir()}, strings.NewReader(values)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -92,5 +93,26 @@ func TestScalingKeepsThePodTemplate(t *testing.T) {
 		if reflect.DeepEqual(three, podTemplate(t, values+"replicas: 4\nreplicationFactor: 2")) {
 			t.Errorf("a new replicationFactor restarts no pod with %s", values)
 		}
+	}
+}
+
+func TestChartUpgradeCheckRunsWhereTheNodesDo(t *testing.T) {
+	level.Long(t)
+	for values, want := range map[string]string{
+		"extraVolumes: [{name: keys, persistentVolumeClaim: {claimName: keys}}]":          "claimName: keys",
+		"affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: []}}": "nodeAffinity:",
+		"podAnnotations: {linkerd.io/inject: enabled}":                                    "linkerd.io/inject: disabled",
+	} {
+		out, err := render(t, values, "--is-upgrade", "--show-only", "templates/upgradecheck.yaml")
+		if err != nil || !strings.Contains(out, want) {
+			t.Errorf("%s: want %q: %v\n%s", values, want, err, out)
+		}
+	}
+}
+
+func TestChartWithoutRacksNeedsNoRole(t *testing.T) {
+	level.Long(t)
+	if out, err := render(t, "rack: {enabled: false}"); err != nil || strings.Contains(out, "rbac.authorization.k8s.io") {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

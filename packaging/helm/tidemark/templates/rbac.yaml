@@ -9,6 +9,8 @@ metadata:
   annotations: {{- include "tidemark.strings" . | indent 4 }}
   {{- end }}
 automountServiceAccountToken: false
+{{- /* Without these values, installing needs no permission to create roles. */}}
+{{- if or .Values.rack.enabled .Values.hold (include "tidemark.external" .) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -41,6 +43,7 @@ subjects:
   - kind: ServiceAccount
     name: {{ $name }}
     namespace: {{ .Release.Namespace | quote }}
+{{- end }}
 {{- if .Values.rack.enabled }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

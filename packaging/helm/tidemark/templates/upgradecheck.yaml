@@ -23,6 +23,13 @@
 {{- $_ := set . "check" true }}
 {{- /* The job must fit beside the nodes. */}}
 {{- $_ := set $pool "resources" (dict "requests" (dict "cpu" "50m" "memory" "64Mi") "limits" (($pool.resources).limits | default dict)) }}
+{{- /* A job never completes while an injected sidecar runs. Only the scale-down check may need the service mesh. */}}
+{{- $labels := dict }}
+{{- $annotations := dict "vault.hashicorp.com/agent-pre-populate-only" "true" }}
+{{- if not $shrinks }}
+{{- $_ := set $labels "sidecar.istio.io/inject" "false" }}
+{{- $_ := set $annotations "linkerd.io/inject" "disabled" }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -45,11 +52,11 @@ spec:
       labels:
         app.kubernetes.io/name: tidemark-check
         app.kubernetes.io/instance: {{ .Release.Name | quote }}
-        {{- include "tidemark.strings" .Values.podLabels | indent 8 }}
+        {{- include "tidemark.strings" (merge $labels (.Values.podLabels | default dict)) | indent 8 }}
       annotations:
         {{- include "tidemark.settingsAnnotations" . | indent 8 }}
         tidemark/external-address: external.invalid:9095
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- merge $annotations (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       restartPolicy: Never
       serviceAccountName: {{ include "tidemark.name" . }}
@@ -58,8 +65,20 @@ spec:
       imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
       nodeSelector: {{- toYaml $pool.nodeSelector | nindent 8 }}
       tolerations: {{- toYaml $pool.tolerations | nindent 8 }}
+      affinity:
+        {{- with ($pool.affinity).nodeAffinity }}
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+        {{- end }}
+        # A claim in extraVolumes may attach to only one Kubernetes node.
+        podAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- $pool.selector | nindent 20 }}
       containers:
-        - name: settings
+        - name: tidemark # extraEnv may refer to this name
           {{- include "tidemark.container" . | nindent 10 }}
           args: [config, check, /etc/tidemark/config/server.properties]
           {{- include "tidemark.nodeEnv" . | nindent 10 }}
@@ -80,10 +99,7 @@ spec:
           downwardAPI:
             items:
               - {path: external-address, fieldRef: {fieldPath: "metadata.annotations['tidemark/external-address']"}}
-        {{- range .Values.extraVolumes }}
-        {{- /* A node may have exclusive use of a claim. */}}
-        - {{ if .persistentVolumeClaim }}{name: {{ quote .name }}, emptyDir: {}}{{ else }}{{ toJson . }}{{ end }}
-        {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
 {{- end }}
 {{- end }}
 {{- end }}
