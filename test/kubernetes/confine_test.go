@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
@@ -26,6 +26,9 @@ const (
 )
 
 var idMap = fmt.Sprintf("0 %d %d", firstID, mappedIDs)
+
+// kernelDenial matches the failures of inside.sh that are not faults of the harness.
+var kernelDenial = regexp.MustCompile(`(?i)mount: .*permission denied|not permitted|not supported|unknown device type|is writable`)
 
 // confined reports whether the test runs beside its cluster. If not, it starts one, runs the test there, and returns false.
 func confined(t *testing.T) bool {
@@ -60,20 +63,35 @@ func canConfine() error {
 			return fmt.Errorf("the kernel has no separate cgroup v1 hierarchy for %s", name)
 		}
 	}
-	if u, err := user.LookupId(fmt.Sprint(firstID)); err == nil {
-		return fmt.Errorf("user ID %d belongs to %s", firstID, u.Username)
-	}
-	delegated, _ := os.ReadFile("/etc/subuid")
-	for line := range strings.Lines(string(delegated)) {
-		var first, count int
-		name, ids, _ := strings.Cut(line, ":")
-		_, _ = fmt.Sscanf(ids, "%d:%d", &first, &count) // an invalid line delegates nothing
-		if first < firstID+mappedIDs && firstID < first+count {
-			return fmt.Errorf("/etc/subuid delegates user IDs from %d to %s", first, name)
-		}
+	if err := checkIDsUnused(); err != nil {
+		return err
 	}
 	if out, err := unshare("true").CombinedOutput(); err != nil {
 		return fmt.Errorf("an unprivileged user cannot create namespaces: %w: %s", err, out)
+	}
+	return nil
+}
+
+// checkIDsUnused fails if a user or group has one of the mapped IDs, because the cluster can assume any of them.
+func checkIDsUnused() error {
+	if exec.Command("getent", "passwd", fmt.Sprint(firstID)).Run() == nil { // it also queries directory services
+		return fmt.Errorf("user ID %d is in use", firstID)
+	}
+	for _, file := range []string{"/etc/passwd", "/etc/group", "/etc/subuid", "/etc/subgid"} {
+		entries, _ := os.ReadFile(file)
+		for line := range strings.Lines(string(entries)) {
+			first, count := 0, 1 // an invalid line keeps these
+			name, ids, _ := strings.Cut(line, ":")
+			if strings.HasPrefix(file, "/etc/sub") {
+				_, _ = fmt.Sscanf(ids, "%d:%d", &first, &count)
+			} else {
+				_, id, _ := strings.Cut(ids, ":")
+				_, _ = fmt.Sscanf(id, "%d", &first)
+			}
+			if first < firstID+mappedIDs && firstID < first+count {
+				return fmt.Errorf("%s assigns ID %d to %s", file, max(first, firstID), name)
+			}
+		}
 	}
 	return nil
 }
@@ -140,7 +158,10 @@ func startNamespaces(t *testing.T, dir string) (pid string) {
 	_, _ = fmt.Fscanln(states, &state) // empty if the script has failed
 	if state != "confined" {
 		end()
-		t.Skipf("cannot confine Kubernetes: %s %s", state, &log)
+		if kernelDenial.MatchString(log.String()) {
+			t.Skipf("cannot confine Kubernetes: %s", &log)
+		}
+		t.Fatalf("inside.sh failed: %s %s", state, &log)
 	}
 	return pid
 }

@@ -5,7 +5,13 @@ set -euo pipefail
 NET=10.200 # .0.N nodes, .N.0/24 their pods, .100.0/24 services
 
 readonly_bind() { mount --bind "$1" "$2"; mount -o remount,bind,ro "$2"; }
-protect() { for d in kernel vm fs; do readonly_bind /proc/sys/$d /proc/sys/$d; done; }
+# protect makes the kernel's tunables read-only, and stops if one of them or a cgroup is still writable.
+protect() {
+  for d in kernel vm fs; do readonly_bind /proc/sys/$d /proc/sys/$d; done
+  for f in /proc/sys/{kernel,vm,fs}/{*,*/*} /sys/fs/cgroup/*/{.,cgroup.procs}; do
+    [ ! -w "$f" ] || { echo "$f is writable" >&2; exit 1; }
+  done
+}
 daemon() { setsid -f "${@:2}" </dev/null >>"/lab/log/$1" 2>&1; }
 await() { for _ in $(seq 400); do "$@" >/dev/null 2>&1 && return; sleep .5; done; echo "timed out: $*" >&2; return 1; }
 reap() { while :; do sleep 3600 & wait || :; done; }
@@ -31,9 +37,6 @@ root() {
   protect; hostname lab
   ip link set lo up; ip link add lan address 02:00:00:00:00:01 type bridge; ip addr add $NET.0.1/24 dev lan; ip link set lan up
   sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.{all,lan}.send_redirects=0
-  for f in /proc/sys/{vm/overcommit_memory,kernel/panic,kernel/keys/root_maxkeys} /sys/fs/cgroup/*/cgroup.procs; do
-    [ ! -w "$f" ] || { echo "$f is writable" >&2; exit 1; }
-  done
   touch confined; echo confined
   cat >/dev/null
 }
