@@ -37,7 +37,7 @@ func TestChartValues(t *testing.T) {
 		{"extraEnv: [{name: A, value: 1000000}]", `{name: "A", value: "1000000"}`, false},
 		{"extraEnv: [{name: POD_INDEX, value: 1}]", "managed by the chart", true},
 		{"extraEnvFrom: [{secretRef: {name: s3}}]", "envFrom:\n            - secretRef:", false},
-		{"shutdown: {waitSeconds: 1000000}", "--timeout, 1000000s]", false},
+		{"shutdown: {waitSeconds: 1000000}", `"--timeout","1000000s"`, false},
 		{"podSecurityContext: {runAsUser: 1000680000}", "runAsUser: 1000680000\n", false},
 		{"persistence: {size: 500m}", "use Mi or Gi", true},
 		{"resources: {limits: {memory: 2048}}", "use Mi or Gi", true},
