@@ -220,11 +220,11 @@ func (l *Log) findMaxTimestamp(limit model.Offset, m record.Meter) (
 		if s.base >= limit || l.upperOf(v, i, limit) <= start {
 			continue
 		}
-		st, found, err := s.largestStamp()
+		complete, err := s.stampsComplete() // first, because a concurrent rebuild replaces the largest stamp
 		if err != nil {
 			return 0, 0, 0, false, err
 		}
-		complete, err := s.stampsComplete()
+		st, found, err := s.largestStamp()
 		if err != nil {
 			return 0, 0, 0, false, err
 		}
