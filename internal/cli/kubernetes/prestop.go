@@ -69,8 +69,8 @@ deleted or scaled to zero, and when the chart holds the pod.`,
 	c.Flags().DurationVar(&f.lifetime, "expiry", 10*time.Minute, "time after which the lock expires")
 	c.Flags().StringVar(&f.owner.namespace, "namespace", "", "namespace of the pod")
 	c.Flags().StringVar(&f.owner.name, "statefulset", "", "StatefulSet of the pod")
-	addCredentials(c, &f.owner.credentials)
-	c.MarkFlagsRequiredTogether("namespace", "statefulset")
+	c.Flags().StringVar(&f.owner.credentials, "credentials", "", "directory with the service account's token and ca.crt")
+	c.MarkFlagsRequiredTogether("namespace", "statefulset", "credentials")
 	return c
 }
 
