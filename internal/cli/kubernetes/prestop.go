@@ -139,6 +139,9 @@ func (h hook) try(ctx context.Context) (may bool, reason string, err error) {
 	case errors.Is(err, kerr.PolicyViolation):
 		return false, err.Error(), nil
 	case errors.Is(err, kerr.InvalidConfig), errors.Is(err, ops.ErrNotEnforced), errors.Is(err, kerr.ClusterAuthorizationFailed), denied:
+		if h.canStop == nil { // only the admission of the lock checks the quorum
+			return false, err.Error(), nil
+		}
 		return true, "stopping without a restart lock: " + err.Error(), nil
 	}
 	return false, "", err

@@ -71,3 +71,13 @@ func TestWhenWaitingCannotHelp(t *testing.T) {
 		}
 	}
 }
+
+// The controller returns INVALID_CONFIG while a voter has never registered, when the quorum may need this node.
+func TestDedicatedControllerWaitsForItsLock(t *testing.T) {
+	for _, response := range []error{nil, kerr.InvalidConfig, kerr.ClusterAuthorizationFailed} {
+		h := hook{lock: func(context.Context) error { return response }}
+		if may, reason, err := h.try(t.Context()); may != (response == nil) || err != nil {
+			t.Errorf("%v: may stop: %v (%s), %v", response, may, reason, err)
+		}
+	}
+}
