@@ -109,6 +109,7 @@ func (c *Core) hasRestarted(img *metadata.Image, id model.BrokerID, lock placeme
 		return false
 	}
 	return len(partitions(img, func(p *metadata.Partition) bool {
-		return p.Leader != model.NoBroker && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id)
+		assigned := slices.Contains(p.Replicas, id) && !slices.Contains(p.Adding, id) // a reassignment can take hours
+		return assigned && p.Leader != model.NoBroker && !slices.Contains(p.ISR, id)
 	})) == 0
 }

@@ -47,6 +47,11 @@ func TestRestartLockEndsWhenTheNodeIsBack(t *testing.T) {
 		"back":        {func(*grayStory) {}, ""},
 		"unreached":   {func(g *grayStory) { g.reports[2] = &health.Report{Unreached: ids(1)} }, "restart"},
 		"out of sync": {func(g *grayStory) { g.take(g.core.ProcessGone(1, g.env())) }, "restart"},
+		"reassigning": {func(g *grayStory) {
+			topic := g.img.Topics.ByName["t"].ID
+			g.take([]metadata.Record{&metadata.PartitionChangeRecord{TopicID: topic, Leader: &ids(2)[0], ISR: ids(2, 3), Adding: ids(1)}})
+			g.failOver()
+		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newGrayStory(t, admitAllMaintenance)
