@@ -31,7 +31,8 @@ func (r *release) createSecrets() []kgo.Opt {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	return []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(scram.Auth{User: "node", Pass: "secret"}.AsSha512Mechanism())}
+	user := scram.Auth{User: "node", Pass: "secret"}
+	return []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(user.AsSha512Mechanism())}
 }
 
 func TestUpgradeFromTheReleasedChart(t *testing.T) {
