@@ -170,6 +170,7 @@ func enter(pid string, command ...string) *exec.Cmd {
 	cmd := exec.Command("nsenter", append([]string{"-t", pid, "-U", "-n", "-m", "-p", "-C", "-u", "-i", "-r", "-w"}, command...)...)
 	cmd.Env = []string{"PATH=/lab/bin:/opt/k/bin:/opt/d/usr/bin:/opt/d/usr/sbin:" + systemPath, "HOME=/lab",
 		"KUBECONFIG=/lab/kubeconfig", "TIDEMARK_LONG=1"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // or /dev/tty in there would be root's terminal
 	return cmd
 }
 
