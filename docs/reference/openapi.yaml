@@ -3396,6 +3396,12 @@ components:
           type:
             - array
             - "null"
+        unreached:
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
       type: object
     health.Silence:
       properties:
