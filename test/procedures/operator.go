@@ -133,7 +133,13 @@ func (w *world) run(s *site, format string, args ...any) output {
 	return w.insist(s, fmt.Sprintf(format, args...), nil)
 }
 
-// insist is run. followed lists the advice that led to this command, which is not taken twice.
+// mayFollow allows a repair a second time if another came in between, which can have uncovered the same fault in other partitions.
+func mayFollow(followed []string, repair string) bool {
+	first := slices.Index(followed, repair)
+	return first < 0 || first < len(followed)-1 && !slices.Contains(followed[first+1:], repair)
+}
+
+// insist is run. followed lists the advice that led to this command, so that circular advice is a dead end.
 func (w *world) insist(s *site, line string, followed []string) output {
 	command := strings.Join(strings.Fields(line)[:2], " ")
 	var firstFailure time.Time
@@ -167,7 +173,7 @@ func (w *world) insist(s *site, line string, followed []string) output {
 		case advisedACL.MatchString(message) && !slices.Contains(followed, message):
 			followed = append(followed, message)
 			w.followWarnings(s, out)
-		case repair != "" && !slices.Contains(followed, repair):
+		case repair != "" && mayFollow(followed, repair):
 			followed = append(followed, repair)
 			w.insist(s, repair, followed)
 		case strings.Contains(message, elsewhere) && w.standby != nil && !slices.Contains(followed, elsewhere):
