@@ -52,9 +52,20 @@ type Local struct {
 	// Followed means that every ISR member has compared its log with this leader's, and that the ISR is large enough to commit.
 	Followed bool
 	FullISR  bool
+	// ForkBatch is the local batch at the offset where a result says that the logs fork: a permit's From for Located, and the
+	// source's end for EpochEnded and Bounded. It is empty if there is none.
+	ForkBatch Range
 }
 
 func (l Local) empty() bool { return l.Start >= l.End }
+
+// firstRemoved is the first offset that a truncation at a fork removes, because a log cannot keep part of a batch.
+func (l Local) firstRemoved(fork model.Offset) model.Offset {
+	if l.ForkBatch.From < fork && fork < l.ForkBatch.To {
+		return l.ForkBatch.From
+	}
+	return fork
+}
 
 // epochBefore is the leader epoch of the record before an offset, or NoLeaderEpoch.
 func (l Local) epochBefore(off model.Offset) model.LeaderEpoch {

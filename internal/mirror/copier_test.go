@@ -172,6 +172,40 @@ func TestTruncationNeedsAPermit(t *testing.T) {
 	}
 }
 
+func TestForkInsideABatchNamesTheWholeBatch(t *testing.T) {
+	for name, forkAt7 := range map[string]func(*story){
+		"end of an epoch": func(s *story) { s.connect(7) },
+		"end of the log": func(s *story) {
+			s.connect(10)
+			s.c.Bounded(0, 7, s.l, s.now)
+		},
+		"failback": func(s *story) {
+			s.cfg.Partition.Permit = &Permit{From: 7, BelowEpoch: 6, Fork: true}
+			s.c.Configure(s.cfg, s.now)
+			s.connect(500)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStory(t, func(s *story) {
+				s.l.ForkBatch, s.cfg.Partition.Permit = Range{4, 8}, &Permit{From: 7, BelowEpoch: 6}
+			})
+			forkAt7(s)
+			s.want(SourceTruncated)
+			s.wantNoReset()
+			d := s.status().Divergence
+			if d.Range != (Range{4, 10}) {
+				t.Fatalf("divergence %+v", d)
+			}
+			s.cfg.Partition.Permit = new(d.Permit())
+			s.c.Configure(s.cfg, s.now)
+			s.connect(7)
+			if r, _ := s.c.PendingReset(s.l); r.To != 4 {
+				t.Errorf("reset %+v", r)
+			}
+		})
+	}
+}
+
 // Only the first reason tells the operator to discard the records unsaved.
 func TestFailedSaveIsReportedWithItsCause(t *testing.T) {
 	for err, want := range map[error]Reason{fmt.Errorf("%w: full", ErrCannotSave): CannotSave, errors.New("I/O error"): LocalStorage} {

@@ -81,7 +81,7 @@ func (c *Copier) beginProbing(l Local, now time.Time) {
 			return
 		}
 		// Retention at the source may have deleted the epochs that show the fork.
-		c.probeEnd = min(l.End, p.From)
+		c.probeEnd = min(l.End, l.firstRemoved(p.From))
 	}
 	if l.epochBefore(c.probeEnd) == model.NoLeaderEpoch {
 		c.probed(l, now)
@@ -95,6 +95,7 @@ func (c *Copier) EpochEnded(source replica.EpochEnd, l Local, now time.Time) {
 		return
 	}
 	cut := replica.DecideTruncation(source, c.probeEnd, c.probeEnd, l.Epochs)
+	cut.To = l.firstRemoved(cut.To)
 	progressed := cut.To < c.probeEnd
 	if c.probeEnd = cut.To; cut.Done || !progressed || l.epochBefore(cut.To) == model.NoLeaderEpoch {
 		c.probed(l, now)
@@ -164,7 +165,7 @@ func (c *Copier) Bounded(start, end model.Offset, l Local, now time.Time) {
 	case start < 0 || end < start || end > maxOffset:
 		c.failf(SourceError, now, "the source reports the offsets %d to %d", start, end)
 	case end < l.End:
-		c.diverged(end, l, now)
+		c.diverged(l.firstRemoved(end), l, now)
 	case !rejected:
 		c.observeSource(end, now)
 		c.confirming, c.confirmedAt = false, now

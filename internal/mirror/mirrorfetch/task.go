@@ -118,6 +118,27 @@ func (t *Task) apply(s mirror.Step, fn func(l mirror.Local, now time.Time)) {
 	}
 }
 
+// applyAtFork is apply for a result that can truncate the log at an offset. The disk is read without the lock, which Configure needs.
+func (t *Task) applyAtFork(s mirror.Step, fork model.Offset, fn func(l mirror.Local, now time.Time)) {
+	b := t.p.BatchAt(fork)
+	t.apply(s, func(l mirror.Local, now time.Time) {
+		if b != nil && fork > l.Start {
+			l.ForkBatch = mirror.Range{From: b.BaseOffset(), To: b.NextOffset()}
+		}
+		fn(l, now)
+	})
+}
+
+// permittedFork is where a failback has found the logs to fork, or NoOffset.
+func (t *Task) permittedFork() model.Offset {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.cfg.Partition.Permit; p != nil && p.Fork {
+		return p.From
+	}
+	return model.NoOffset
+}
+
 // Failed takes the failure of any step.
 func (t *Task) Failed(s mirror.Step, why mirror.Reason, detail string) {
 	detail = strings.ToValidUTF8(detail[:min(len(detail), maxDetail)], "?")
@@ -126,7 +147,7 @@ func (t *Task) Failed(s mirror.Step, why mirror.Reason, detail string) {
 
 // Located takes the result of mirror.Locate. addr is that of the source's leader.
 func (t *Task) Located(s mirror.Step, at mirror.Location, addr string) {
-	t.apply(s, func(l mirror.Local, now time.Time) {
+	t.applyAtFork(s, t.permittedFork(), func(l mirror.Local, now time.Time) {
 		t.route = Route{addr, at.TopicID}
 		t.copier.Located(at, l, now)
 	})
@@ -134,12 +155,12 @@ func (t *Task) Located(s mirror.Step, at mirror.Location, addr string) {
 
 // EpochEnded takes the result of mirror.AskEpochEnd.
 func (t *Task) EpochEnded(s mirror.Step, end replica.EpochEnd) {
-	t.apply(s, func(l mirror.Local, now time.Time) { t.copier.EpochEnded(end, l, now) })
+	t.applyAtFork(s, end.End, func(l mirror.Local, now time.Time) { t.copier.EpochEnded(end, l, now) })
 }
 
 // Bounded takes the result of mirror.AskBounds.
 func (t *Task) Bounded(s mirror.Step, start, end model.Offset) {
-	t.apply(s, func(l mirror.Local, now time.Time) { t.copier.Bounded(start, end, l, now) })
+	t.applyAtFork(s, end, func(l mirror.Local, now time.Time) { t.copier.Bounded(start, end, l, now) })
 }
 
 // Fetched takes the result of mirror.Fetch, and returns how many bytes it appended.

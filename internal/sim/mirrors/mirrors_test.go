@@ -285,6 +285,10 @@ func (w *world) operate(c *cluster) {
 		if w.hit("stopped"); !w.unclean && !(w.localUnclean && c == w.a) {
 			w.failf("NoFalseAlarm: %+v", s)
 		}
+		from := s.Divergence.From
+		if b := leader.p.BatchAt(from); b != nil && b.BaseOffset() < from && from > leader.p.Log().LogStart() {
+			w.failf("PlanNamesTheLoss: offset %d is inside the batch at %d", from, b.BaseOffset())
+		}
 		w.must(c.alter(mirror.Request{Action: mirror.Truncate,
 			Topics: []mirror.TopicRequest{{Name: tp.Topic, Permits: map[int32]mirror.Permit{0: s.Divergence.Permit()}}}}))
 	case mirror.MissedMarker, mirror.CaughtUp:
