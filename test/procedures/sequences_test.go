@@ -67,7 +67,8 @@ func TestSequences(t *testing.T) {
 	names := short
 	if level.IsLong() {
 		names = append(slices.Sorted(maps.Keys(regressions)), "dedicated mirror drill switch+repeat failover",
-			"mirror copy-disks move-leaders move-leaders restore-disks failover")
+			"mirror copy-disks move-leaders move-leaders restore-disks failover failback",
+			"mirror copy-disks move-leaders move-leaders restore-disks standby-outage failover failback")
 	}
 	if *sequences != "" {
 		names = strings.Split(*sequences, ",")
