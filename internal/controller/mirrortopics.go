@@ -312,11 +312,7 @@ func applyMirrorAction(t *step, action mirror.Action, r *mirror.TopicRequest, wh
 			s.FinalEnd = &r.Ends[i]
 		}
 		if permit, ok := r.Permits[where.index]; ok && action == mirror.Truncate {
-			permit.Fork, permit.Own, permit.Unstable = false, 0, 0 // only a failback or a revert knows the fork
-			if s.Permit != nil && s.Permit.From == permit.From {
-				permit.Own, permit.Unstable = s.Permit.Own, s.Permit.Unstable
-			}
-			s.Permit = &permit
+			s.Permit = new(permit.Replacing(s.Permit))
 		}
 		if action == mirror.Rebuild && slices.Contains(r.Rebuild, where.index) {
 			s.Rebuild, s.RebuildIfIntact, s.RebuildUnsaved = true, !r.Unsaved, r.Unsaved

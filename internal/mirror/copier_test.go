@@ -206,6 +206,28 @@ func TestForkInsideABatchNamesTheWholeBatch(t *testing.T) {
 	}
 }
 
+func TestNewPermitKeepsTheFork(t *testing.T) {
+	failback, revert := &Permit{From: 7, BelowEpoch: 50, Fork: true, Unstable: 5}, &Permit{From: 7, BelowEpoch: 6, Own: 5}
+	for _, c := range []struct {
+		old  *Permit
+		want Permit
+	}{
+		{nil, Permit{From: 7, BelowEpoch: 6}},
+		{failback, Permit{From: 7, BelowEpoch: 6, Fork: true, Unstable: 5}},
+		{failback, Permit{From: 4, BelowEpoch: 6, Fork: true, Unstable: 2}},
+		{failback, Permit{From: 1, BelowEpoch: 6, Fork: true}},
+		{failback, Permit{From: 8, BelowEpoch: 6}},
+		{failback, Permit{From: 1, BelowEpoch: 51}},
+		{revert, *revert},
+		{revert, Permit{From: 4, BelowEpoch: 6}},
+	} {
+		requested := Permit{From: c.want.From, BelowEpoch: c.want.BelowEpoch, Fork: true, Own: 9, Unstable: 9}
+		if got := requested.Replacing(c.old); got != c.want {
+			t.Errorf("after %+v: %+v, want %+v", c.old, got, c.want)
+		}
+	}
+}
+
 // Only the first reason tells the operator to discard the records unsaved.
 func TestFailedSaveIsReportedWithItsCause(t *testing.T) {
 	for err, want := range map[error]Reason{fmt.Errorf("%w: full", ErrCannotSave): CannotSave, errors.New("I/O error"): LocalStorage} {

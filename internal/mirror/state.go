@@ -174,6 +174,21 @@ type Permit struct {
 	Own model.LeaderEpoch `json:"own,omitempty"`
 }
 
+// Replacing returns an operator's permit with what the old one, which may be nil, knew of the fork.
+// Only a failback or a revert knows that.
+func (p Permit) Replacing(old *Permit) Permit {
+	p.Fork, p.Own, p.Unstable = false, 0, 0
+	if old == nil || p.From > old.From {
+		return p
+	}
+	p.Fork = old.Fork && p.BelowEpoch <= old.BelowEpoch
+	p.Unstable = max(0, old.Unstable-(old.From-p.From))
+	if p.From == old.From {
+		p.Own = old.Own
+	}
+	return p
+}
+
 // Takeover is the outcome of a partition's promotion.
 type Takeover struct {
 	// Fork is the first offset that did not come from the source. The takeover's markers are at [Fork, End).
