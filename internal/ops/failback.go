@@ -72,6 +72,27 @@ func (p *FailbackPlan) Unstable(topic string, partition int32) model.Offset {
 	return 0
 }
 
+// LowerFork extends Discard[i] to the start of the batch in which its fork lies, because a log cannot keep part of a batch.
+func (p *FailbackPlan) LowerFork(i int, base model.Offset) {
+	d := &p.Discard[i]
+	for _, r := range p.requests {
+		if r.Name == d.Topic {
+			r.Forks[d.Partition] = base
+			r.Unstable[d.Partition] = max(0, r.Unstable[d.Partition]-(d.From-base))
+		}
+	}
+	tp := model.TopicPartition{Topic: d.Topic, Partition: d.Partition}
+	p.Warnings = append(p.Warnings, fmt.Sprintf("%s differs from the source before the failover's offset %d, as after a restore of the "+
+		"disks; if it also differs before offset %d, it will stop as %s", tp, d.From, base, mirror.SourceDiverged))
+	d.From, p.forks[tp] = base, int64(base)
+}
+
+// FindCappedGroups sets CappedGroups. It fails if one of them has members.
+func (p *FailbackPlan) FindCappedGroups(ctx context.Context, a *Admin) (err error) {
+	p.CappedGroups, err = a.CapBeforeTruncation(ctx, p.forks, true)
+	return err
+}
+
 // FailbackRequest makes a topic follow the promoted topic t.
 func FailbackRequest(t report.MirrorTopic) mirror.TopicRequest {
 	r := mirror.TopicRequest{Name: t.Topic, SourceTopicID: t.TopicID, PromotionEpoch: t.PromotionEpoch,
@@ -157,7 +178,7 @@ func (a *Admin) PlanFailback(ctx context.Context, f Failback) (*FailbackPlan, er
 	if err := p.checkRetention(check.Shorter, f.FollowRetention); err != nil {
 		return nil, err
 	}
-	if p.CappedGroups, err = a.CapBeforeTruncation(ctx, p.forks, true); err == nil && !p.exists {
+	if err = p.FindCappedGroups(ctx, a); err == nil && !p.exists {
 		err = p.create(ctx, a, true)
 	}
 	return p, err

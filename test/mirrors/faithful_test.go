@@ -41,22 +41,62 @@ func TestRestoredSourceStopsTheMirror(t *testing.T) {
 	})
 }
 
-func restoreSource(t *testing.T, startStandby func(source *site) *site) {
-	east := start(t, 1)
-	east.create("orders", 1)
-	east.produce("orders", 0, "a")
-	n, saved := east.c.Node(1), filepath.Join(t.TempDir(), "disks")
+func copyDisks(t *testing.T, s *site) (restore func()) {
+	n, saved := s.c.Node(1), filepath.Join(t.TempDir(), "disks")
 	whileStopped := func(do func() error) {
 		n.Stop()
-		east.ok(do())
+		s.ok(do())
 		n.Start()
 		n.WaitReady()
 	}
 	whileStopped(func() error { return os.CopyFS(saved, os.DirFS(n.Dir)) })
+	return func() {
+		whileStopped(func() error { return errors.Join(os.RemoveAll(n.Dir), os.CopyFS(n.Dir, os.DirFS(saved))) })
+	}
+}
+
+func TestFailbackNamesTheBatchAtTheFork(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1), start(t, 1)
+	east.create("orders", 1)
+	east.produce("orders", 0, "a")
+	restore := copyDisks(t, east)
+	east.produce("orders", 0, "b")
+	west.follow("dr", east, "orders")
+	west.mirrors("pause", "dr")
+	west.awaitReason("dr", "orders", mirror.IsPaused)
+	restore()
+	batch := connect(t, east.addr, kgo.ManualFlushing(), kgo.DefaultProduceTopic("orders")).cl
+	for _, value := range []string{"x", "y", "z"} {
+		batch.Produce(t.Context(), kgo.StringRecord(value), nil)
+	}
+	east.ok(batch.Flush(t.Context()))
+	east.commit("billing", "orders", 2)
+	west.mirrors("failover", "dr", "--yes")
+
+	var preview struct{ Plan ops.FailbackPlan }
+	east.ok(json.Unmarshal([]byte(east.mirrors("failback", "back", "--source", west.addr, "--dry-run", "-o", "json")), &preview))
+	plan := preview.Plan
+	if len(plan.Discard) != 1 || plan.Discard[0].Range != (mirror.Range{From: 1, To: 4}) || len(plan.CappedGroups) != 1 {
+		t.Errorf("the plan is %+v", plan)
+	}
+	east.mirrors("failback", "back", "--source", west.addr, "--yes", "--wait")
+	wantSameLogs(west, east, "orders")
+	east.awaitOffset("billing", "orders", 1)
+	if saved := east.lostFound("orders", 0); len(saved) != 3 {
+		t.Errorf("lost-found has %v", saved)
+	}
+}
+
+func restoreSource(t *testing.T, startStandby func(source *site) *site) {
+	east := start(t, 1)
+	east.create("orders", 1)
+	east.produce("orders", 0, "a")
+	restore := copyDisks(t, east)
 	east.produce("orders", 0, "lost")
 	west := startStandby(east)
 	west.mirrors("pause", "dr")
-	whileStopped(func() error { return errors.Join(os.RemoveAll(n.Dir), os.CopyFS(n.Dir, os.DirFS(saved))) })
+	restore()
 	east.produce("orders", 0, "other")
 	east.produce("orders", 0, "more")
 	west.mirrors("resume", "dr")

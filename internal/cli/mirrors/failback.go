@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -43,9 +44,15 @@ func newFailback(env command.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		env.Warn(p.Warnings...)
+		planned := slices.Clone(p.Discard)
 		if err := switchover.CountLosses(ctx, t.admin, p); err != nil {
 			env.Warn("cannot count the committed records that are lost: " + err.Error())
+		}
+		env.Warn(p.Warnings...)
+		if !slices.Equal(planned, p.Discard) {
+			if err := p.FindCappedGroups(ctx, t.admin); err != nil {
+				return err
+			}
 		}
 		if err := switchover.CheckWritable(ctx, t.admin, p.Topics); err != nil {
 			env.Warn(err.Error() + " after the failback, or the next failover to this cluster will not be writable")

@@ -13,7 +13,8 @@ import (
 // countTimeout limits how long a preview reads the records that a failback discards.
 const countTimeout = time.Minute
 
-// CountLosses sets p.Lost. It reads the discarded records, so it requires READ on the topics.
+// CountLosses sets p.Lost, and lowers the forks that lie inside a batch. It reads the discarded records, so it requires READ on the
+// topics. Without it, the leader of such a partition stops and names the batch.
 func CountLosses(ctx context.Context, admin *ops.Admin, p *ops.FailbackPlan) error {
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
@@ -47,6 +48,9 @@ func CountLosses(ctx context.Context, admin *ops.Admin, p *ops.FailbackPlan) err
 				return err
 			}
 			losses.Add(b)
+			if b.BaseOffset() < r.From && r.From < b.NextOffset() && int64(r.From) > starts[all[i]] {
+				p.LowerFork(i, b.BaseOffset())
+			}
 		}
 		lost.Records += losses.Records
 		lost.BelowFork += losses.BelowCut
