@@ -9,8 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RunOnTerminal is TryRun with a pseudo-terminal as standard input, on which the answers and an end of file are typed.
+// RunOnTerminal is TryRun with a Terminal as standard input.
 func RunOnTerminal(t testing.TB, answers string, args ...string) (string, error) {
+	t.Helper()
+	cmd := exec.Command(Binary(t), args...)
+	cmd.Stdin = Terminal(t, answers)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// Terminal returns a pseudo-terminal on which the answers and an end of file are typed.
+func Terminal(t testing.TB, answers string) *os.File {
 	t.Helper()
 	must := func(err error) {
 		if err != nil {
@@ -19,17 +28,14 @@ func RunOnTerminal(t testing.TB, answers string, args ...string) (string, error)
 	}
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	must(err)
-	defer keyboard.Close()
+	t.Cleanup(func() { keyboard.Close() })
 	must(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
 	n, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
 	must(err)
 	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	must(err)
-	defer tty.Close()
+	t.Cleanup(func() { tty.Close() })
 	_, err = keyboard.WriteString(answers + "\x04")
 	must(err)
-	cmd := exec.Command(Binary(t), args...)
-	cmd.Stdin = tty
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	return tty
 }

@@ -23,7 +23,7 @@ func (c catalog) random(seed uint64) sequence {
 			if len(p.mistakes) > 0 && random.IntN(3) == 0 {
 				next.mistake = pick(random, p.mistakes)
 			}
-			if at.downgraded && next.mistake.harmsOldRelease() {
+			if !next.mistake.possible(at) || (at.downgraded && next.mistake.harmsOldRelease()) {
 				next.mistake = ""
 			}
 			s.steps, at = append(s.steps, next), p.after(at)

@@ -37,7 +37,7 @@ var nodeProcedures = catalog{
 	{name: "quorum-recover", run: (*world).recoverQuorum, mistakes: []mistake{interrupt, repeat}, needs: allVoters},
 	{name: "downgrade", run: func(w *world) { w.rollTo(cluster.BuildRelease(w, cluster.FourthRelease)) }, needs: allVoters,
 		effect: func(s *state) { s.downgraded = true }},
-	{name: "upgrade", run: func(w *world) { w.rollTo(cluster.Binary(w)) }, anyRelease: true,
+	{name: "upgrade", run: func(w *world) { w.rollTo(cluster.Binary(w)) }, anyRelease: true, mistakes: []mistake{splitStore},
 		needs:  func(s state) bool { return s.downgraded },
 		effect: func(s *state) { s.downgraded = false }},
 	{name: "auto-create", run: (*world).autoCreate},
@@ -73,12 +73,14 @@ func (w *world) restartLeader() { w.restartNode(w.active, w.leader(w.active, ord
 
 func (w *world) rollTo(program string) {
 	for _, n := range w.active.members {
-		w.restartNode(w.active, n, func() {
-			w.note("install %s", program)
-			n.Program = program
-		})
+		w.restartNode(w.active, n, func() { w.installRelease(n, program) })
 	}
 	w.active.program = program
+}
+
+func (w *world) installRelease(n *cluster.Node, program string) {
+	w.note("install %s on node %d", program, n.ID)
+	n.Program = program
 }
 
 func (w *world) outage() {

@@ -70,7 +70,7 @@ func (w *world) invoke(s *site, line string, limit time.Duration) output {
 	defer cancel()
 	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, s.program, strings.Fields(strings.ReplaceAll(line, "'", ""))...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = w.dir, &stdout, &stderr
+	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = w.dir, w.stdin, &stdout, &stderr
 	cmd.Env = append([]string{"HOME=" + w.dir, "GOGC=400"}, w.env...) // without the user's profiles and credentials
 	err := cmd.Run()
 	if err != nil && ctx.Err() != nil {

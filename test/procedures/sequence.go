@@ -41,7 +41,7 @@ func (s sequence) String() string {
 func (s sequence) end() (state, error) {
 	var at state
 	for i, step := range s.steps {
-		if !step.possible(at) {
+		if !step.possible(at) || !step.mistake.possible(at) {
 			return at, fmt.Errorf("step %d, %s, cannot follow the steps before it", i+1, step)
 		}
 		at = step.after(at)

@@ -16,7 +16,7 @@ var short = []string{
 	"mirror drill switch+repeat failover",
 }
 
-// regressions violate the oracle with release 0.4, except forced-disabling, whose command 0.4 lacks.
+// regressions violate the oracle with release 0.4, except those with tier-copy-back, whose command 0.4 lacks.
 var regressions = map[string]string{
 	"default-replicas":  "dedicated auto-create",
 	"mistyped-prefix":   "tier-enable+odd-setting tier-evict",
@@ -57,6 +57,13 @@ var regressions = map[string]string{
 	"failed-refresh":    "tier-enable tier-evict+failed-refresh",
 	"versioned-bucket":  "tier-enable tier-evict+versioned",
 	"forced-disabling":  "tier-enable tier-evict tier-copy-back+override move-leaders",
+	"dual-stack":        "tier-enable tier-evict+vpc-endpoint",
+	"split-adoption":    "downgrade tier-enable upgrade+split-store tier-evict move-leaders",
+	"older-node":        "tier-enable replace-broker tier-disable+older-node move-leaders move-leaders",
+	"disable-downgrade": "tier-enable tier-disable+early-downgrade move-leaders move-leaders",
+	"copy-downgrade":    "tier-enable tier-copy-back+early-downgrade move-leaders",
+	"terminal-question": "tier-enable tier-evict tier-unset+declined",
+	"copy-back-space":   "tier-enable tier-copy-back+full-disk move-leaders",
 	"copy-example":      "backup restore-topic+copy-example",
 	"older-backup":      "downgrade backup upgrade restore",
 	"future-timestamp":  "recover-partition+fast-clock",

@@ -161,6 +161,63 @@ func (w *world) listWithFailedRefresh() {
 	}
 }
 
+// listThroughVPCEndpoint reads the bucket in a network that routes only S3's regional name. The test server is the
+// command's HTTP proxy, so the command resolves no name and connects only to loopback.
+func (w *world) listThroughVPCEndpoint() {
+	const regional = "s3." + s3server.Region + ".amazonaws.com"
+	if w.mayNeedIPv6() {
+		w.Logf("%s is not staged, because dual-stack names are correct on this host", vpcEndpoint)
+		return
+	}
+	server, stop, err := s3server.Run(filepath.Dir(w.active.store))
+	w.must(err)
+	defer stop()
+	server.Inject(func(r *http.Request) s3server.Fault {
+		if r.Host != regional {
+			return s3server.Fault{Status: http.StatusBadGateway, Body: "no route to " + r.Host}
+		}
+		return s3server.Fault{}
+	})
+	w.env = append(server.Env(), "HTTP_PROXY="+server.URL, "HTTPS_PROXY="+server.URL, "AWS_ENDPOINT_URL_S3=http://"+regional)
+	defer func() { w.env = nil }()
+	w.note("the command's proxy routes only %s", regional)
+	if out := w.try(w.active, "tiered list 's3://%s/prod?path-style=true'", s3server.Bucket); out.err != nil {
+		w.report(violation{deadEnd, "a command misses the configured endpoint: " + out.text})
+	}
+}
+
+// mayNeedIPv6 reports whether the host has a global IPv6 address and no IPv4 gateway.
+func (w *world) mayNeedIPv6() bool {
+	out, err := exec.Command("sh", "-ec", "PATH=$PATH:/usr/sbin:/sbin; ip -6 address show scope global; ip -4 route show default").Output()
+	w.must(err)
+	return strings.Contains(string(out), "inet6") && !strings.Contains(string(out), "default via")
+}
+
+// withSplitStore upgrades a cluster whose brokers upload to two places. Once that is reported, the operator merges them.
+func (w *world) withSplitStore(upgrade func(*world)) {
+	s := w.active
+	w.awaitUploads()
+	n := s.Node(int(w.inSync(s)[orders].Partitions[0].Replicas[0]))
+	mistyped, marker := strings.TrimSuffix(storePrefix, "/"), s.bucket()+"tidemark-cluster"
+	w.restartNode(s, n, func() {
+		w.edit(n, storePrefix, mistyped)
+		w.note("write %s, as if the broker had claimed that prefix before the first upload", marker)
+		w.must(os.WriteFile(marker, fmt.Appendf(nil, `{"clusterId":%q}`, s.ClusterID), 0o644))
+	})
+	w.inSync(s)
+	w.run(s, "elect --preferred")
+	w.await("the broker has uploaded there", func() error { return unless(len(w.strays(s.bucket())) > 0, "it has not") })
+	upgrade(w)
+	if err := w.poll(patience, func() error { return w.reports(s, "TIER_FOREIGN_STORE") }); err != nil {
+		w.report(violation{falseReport, "the brokers use different stores, but " + err.Error()})
+	}
+	w.restartNode(s, n, func() {
+		w.edit(n, mistyped, storePrefix)
+		w.moveStrays(s, s.bucket())
+		w.must(os.RemoveAll(marker))
+	})
+}
+
 // overrideCopyBack gives up a copy back from a failed store. The operator expects to lose only what the override names.
 func (w *world) overrideCopyBack() {
 	s := w.active

@@ -22,12 +22,13 @@ var tierProcedures = catalog{
 	{name: "tier-enable", run: (*world).enableTiering, anyRelease: true, mistakes: slips(noWait, oddSetting, lostMount),
 		needs: func(s state) bool { return s.tier == untiered }, effect: setTier(uploaded)},
 	{name: "tier-evict", run: (*world).evict, anyRelease: true,
-		mistakes: []mistake{oddSetting, lostMount, lostRoute, archiveClass, cloned, kmsDenial, failedRefresh, versioned},
+		mistakes: []mistake{oddSetting, lostMount, lostRoute, archiveClass, cloned, kmsDenial, failedRefresh, versioned, vpcEndpoint},
 		needs:    func(s state) bool { return s.tier == uploaded }, effect: setTier(evicted)},
-	{name: "tier-disable", run: (*world).disableTiering, mistakes: slips(), needs: isTiered, effect: setTier(untiered)},
-	{name: "tier-unset", run: (*world).unsetTiering, mistakes: slips(), needs: isTiered, effect: setTier(untiered)},
-	{name: "tier-copy-back", run: (*world).copyBack, command: "tiered disable", mistakes: slips(override), needs: isTiered,
-		effect: setTier(untiered)},
+	{name: "tier-disable", run: (*world).disableTiering, mistakes: slips(declined, olderNode, earlyDowngrade),
+		needs: isTiered, effect: setTier(untiered)},
+	{name: "tier-unset", run: (*world).unsetTiering, mistakes: slips(declined, olderNode), needs: isTiered, effect: setTier(untiered)},
+	{name: "tier-copy-back", run: (*world).copyBack, command: "tiered disable", mistakes: slips(override, fullDisk, earlyDowngrade),
+		needs: isTiered, effect: setTier(untiered)},
 	{name: "tier-drill", run: (*world).drillBucket, command: "tiered drill", mistakes: slips(), needs: isTiered},
 	{name: "lose-objects", run: (*world).loseObjects, mistakes: []mistake{staleCopy}, needs: isTiered},
 	{name: "recover-partition", run: (*world).recoverPartition, mistakes: []mistake{interrupt, repeat, fastClock}, needs: allVoters},
@@ -120,8 +121,17 @@ func (w *world) evict() {
 var statedLoss = regexp.MustCompile(`Partition (\d+) loses offsets \d+ to (\d+)`)
 
 // statedStarts returns the new log start offsets of the partitions that lose records according to a command's plan.
+// It also applies the mistakes that concern the plan.
 func (w *world) statedStarts(topic, line string) map[partition]int64 {
-	return w.startsIn(topic, w.run(w.active, "%s --dry-run", line))
+	plan := w.run(w.active, "%s --dry-run", line)
+	if w.mistake == olderNode && !strings.Contains(plan.text, "each replica keeps only its own local records") {
+		w.report(violation{falseReport, "the plan for " + topic + " does not warn of the older node"})
+	}
+	stated := w.startsIn(topic, plan)
+	if w.mistake == declined {
+		w.decline(topic, line, stated)
+	}
+	return stated
 }
 
 func (w *world) startsIn(topic string, plan output) map[partition]int64 {
@@ -144,16 +154,29 @@ func (w *world) stopUploads() {
 	w.traffic(2)
 }
 
-// disableTiering uses Kafka's configs. The operator expects to lose only what the command names, and nothing
-// that topics describe shows as local.
 func (w *world) disableTiering() {
+	if w.mistake != earlyDowngrade {
+		w.disableByConfigs()
+		return
+	}
+	w.awaitUploads()
+	w.replaceBroker() // it starts from the store, so the disabling has to wait for it
+	w.downgradeDuring((*world).disableByConfigs)
+}
+
+// disableByConfigs uses Kafka's configs. The operator expects to lose only what the command names, and nothing
+// that topics describe shows as local, unless the plan warns of an older node.
+func (w *world) disableByConfigs() {
 	w.stopUploads()
 	for _, topic := range tieredTopics {
 		line := "topics alter " + topic + " --config remote.storage.enable=false --config remote.log.delete.on.disable=true"
 		stated := w.statedStarts(topic, line)
 		for p, t := range w.awaitTiers(topic, "the local offsets", func(tiers) bool { return true }) {
 			w.note("%s is local from offset %d", p, t.LocalStart)
-			w.ledger.deleteBefore(p, min(stated[p], t.LocalStart))
+			if w.mistake != olderNode {
+				stated[p] = min(stated[p], t.LocalStart)
+			}
+			w.ledger.deleteBefore(p, stated[p])
 		}
 		w.change(w.active, "%s --yes", line)
 	}
@@ -173,8 +196,16 @@ func (w *world) unsetTiering() {
 }
 
 func (w *world) copyBack() {
-	if w.mistake == override {
+	switch w.mistake {
+	case override:
 		w.overrideCopyBack()
+	case fullDisk:
+		w.evict()
+		w.copyBackWithoutSpace()
+	case earlyDowngrade:
+		w.evict()
+		w.downgradeDuring((*world).beginCopyBack)
+		return
 	}
 	for _, topic := range tieredTopics {
 		w.change(w.active, "tiered disable %s --copy-back --yes --wait", topic)
@@ -340,16 +371,24 @@ func (w *world) dropEarlierHistory(s *site) (dropped bool) {
 
 // collectStrays follows the advice to copy what brokers have uploaded under a wrong prefix, if a finding gives it.
 func (w *world) collectStrays(s *site, prefix string) {
-	strays, err := filepath.Glob(prefix + "*-*/*/*")
-	w.must(err)
-	if len(strays) == 0 {
+	if len(w.strays(prefix)) == 0 {
 		return
 	}
 	if w.poll(w.settling, func() error { return w.reports(s, "TIER_FOREIGN_STORE") }) != nil {
 		return // the oracle shows whether that matters
 	}
+	w.moveStrays(s, prefix)
+}
+
+func (w *world) strays(prefix string) []string {
+	objects, err := filepath.Glob(prefix + "*-*/*/*")
+	w.must(err)
+	return objects
+}
+
+func (w *world) moveStrays(s *site, prefix string) {
 	w.note("move %s* to %s/", prefix, s.bucket())
-	for _, object := range append(strays, prefix+"tidemark-cluster") {
+	for _, object := range append(w.strays(prefix), prefix+"tidemark-cluster") {
 		target := filepath.Join(s.bucket(), strings.TrimPrefix(object, prefix))
 		w.must(os.MkdirAll(filepath.Dir(target), 0o755))
 		if os.Link(object, target) == nil { // never replaces an object

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -28,8 +29,9 @@ type world struct {
 	options
 	result
 	ctx      context.Context
-	journal  *os.File // the script with times, for comparison with the nodes' logs
-	env      []string // the commands' S3 endpoint and keys
+	journal  *os.File  // the script with times, for comparison with the nodes' logs
+	env      []string  // the commands' S3 endpoint and keys
+	stdin    io.Reader // of the commands
 	cleanups []func()
 	settling time.Duration // how long a redelivery or a metadata change may take
 	planted  []string      // the beginnings of violations that a check waits for
