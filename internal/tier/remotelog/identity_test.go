@@ -148,3 +148,24 @@ func TestLocalRetentionNoticesAnEmptyMountPoint(t *testing.T) {
 		w.want("objects", w.store.Keys(), "[]")
 	})
 }
+
+func TestUploadIntoAnEmptyMountPointDoesNotMoveTheStore(t *testing.T) {
+	story(t, func(w *world) {
+		s := newSite(w, 1)
+		b := s.join(1, "", newLog(true).add(2, 10))
+		w.pass(3 * time.Second)
+		unmounted := make(chan struct{})
+		w.inject("write", layout.LogSuffix, objstore.Fault{Until: unmounted})
+		b.log.add(1, 10)
+		w.pass(3 * time.Second)
+		for _, key := range w.store.Keys() {
+			_ = w.store.Delete(w.t.Context(), key)
+		}
+		close(unmounted)
+		w.pass(3 * time.Second)
+		b.log.add(1, 10)
+		w.pass(time.Minute)
+		w.want("proposals of a new store ID", len(s.reports), 0)
+		w.want("the check", b.WrongStore(), true)
+	})
+}

@@ -1,6 +1,7 @@
 package remotelog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,21 @@ func (m *Manager) mayUpload(ctx context.Context) error {
 		return m.checkOwner(ctx, tier.MarkerAgeForDeletion)
 	}
 	return m.checkOwner(ctx, tier.MarkerAgeForUpload)
+}
+
+// confirmStore reads the marker after an upload, because a mount can be lost after mayUpload. A finished segment in
+// the empty mount point would pass checkKnownSegment, and the cluster would adopt that directory as its store.
+func (m *Manager) confirmStore(ctx context.Context) error {
+	recorded := m.image.Load().StoreID()
+	if recorded == "" {
+		return nil
+	}
+	marker, err := m.readMarker(ctx) // outside checkOwner, which would serialize the uploads
+	if err != nil || marker.StoreID == recorded {
+		return err
+	}
+	changed := fmt.Errorf("the marker of %s changed during the upload", m.cfg.Bucket)
+	return cmp.Or[error](m.checkOwner(ctx, 0), classified{ClassOwnership, changed})
 }
 
 // retentionPatience is how long local retention waits for the marker. In an outage, the earlier confirmations stand.

@@ -163,6 +163,9 @@ func (r *replica) copySegment(t *term, c *commitlog.Closed, file segmentFile) er
 		}
 		return nil
 	})
+	if err == nil {
+		err = m.confirmStore(t.ctx)
+	}
 	if err != nil {
 		m.uploadFailed(err)
 		return err
