@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,14 +41,19 @@ func confined(t *testing.T) bool {
 	if err := canConfine(); err != nil {
 		t.Skipf("cannot confine Kubernetes: %v", err)
 	}
-	if _, err := exec.LookPath("micromamba"); err != nil {
-		apachekafka.Missing(t, "micromamba", err)
+	for _, program := range []string{"micromamba", "/usr/sbin/nft"} {
+		if _, err := exec.LookPath(program); err != nil {
+			apachekafka.Missing(t, program, err)
+		}
 	}
 	pid := startNamespaces(t, prepare(t))
 	mustRun(t, enter(pid, "bash", "inside.sh", "cluster", "a1", "b1", "c1"))
-	out, err := enter(pid, "/lab/bin/suite", "-test.v", "-test.timeout=30m", "-test.run=^"+t.Name()+"$").CombinedOutput()
-	t.Log("| " + strings.ReplaceAll(string(out), "\n", "\n| "))
-	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+	var out strings.Builder
+	suite := enter(pid, "/lab/bin/suite", "-test.v", "-test.timeout=30m", "-test.run=^"+t.Name()+"$")
+	suite.Stdout = io.MultiWriter(&out, t.Output())
+	suite.Stderr = suite.Stdout
+	t.Logf("the cluster runs in the namespaces of process %s", pid)
+	if err := suite.Run(); err != nil || !strings.Contains(out.String(), "--- PASS: "+t.Name()) {
 		t.Errorf("the confined test did not pass: %v", err)
 	}
 	return false

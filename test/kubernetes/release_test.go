@@ -17,8 +17,8 @@ const (
 	bootstrap      = "tidemark.kafka.svc.cluster.local:9092"
 	clientSettings = " --command-config /etc/tidemark/config/client.properties"
 	serverSettings = " --config /etc/tidemark/config/server.properties"
-	patience       = 10 * time.Minute
-	inTime         = " --timeout 10m"
+	patience       = 4 * time.Minute
+	inTime         = " --timeout 5m"
 	// A hook that waits for its timeout outlasts every test.
 	baseValues = "image.pullPolicy=Never,image.tag=test,resources.requests.cpu=50m,resources.requests.memory=128Mi," +
 		"minReadySeconds=0,shutdown.waitSeconds=3600"
@@ -61,6 +61,9 @@ func try(line string) (string, error) { return output(command(line)) }
 
 func (r *release) run(line string) string {
 	r.t.Helper()
+	if !strings.HasPrefix(line, "kubectl get") {
+		r.t.Log(time.Now().Format(time.TimeOnly), line)
+	}
 	return mustRun(r.t, command(line))
 }
 
