@@ -47,6 +47,8 @@ func TestChartValues(t *testing.T) {
 		{"podLabels: {app.kubernetes.io/name: x}", "managed by the chart", true},
 		{"serviceAccount: {annotations: {role: tiered}}", `"role": "tiered"`, false},
 		{`extraObjects: ["{kind: Extra, name: {{ .Release.Name }} }"]`, "kind: Extra, name: tidemark", false},
+		{"image: {pullSecrets: [a, {name: b}]}", "- name: a\n        - name: b\n", false},
+		{"{config: {advertised.listeners: x}, external: {type: NodePort, " + open + "}}", "use external.host", true},
 		{"hold: [0, 2]", `hold: "0 2"`, false},
 		{"hold: [3]", "no pod has the node ID 3", true},
 		{"image: {tag: custom}", `["/usr/bin/tidemark","can-stop","self",`, false},

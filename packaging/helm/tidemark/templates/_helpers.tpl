@@ -113,6 +113,13 @@ expect one of them as .pool, beside .Values, .Release and .Chart.
   valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
 {{- end }}
 
+{{/* Charts commonly accept plain names too. */}}
+{{- define "tidemark.pullSecrets" -}}
+{{- $secrets := list }}
+{{- range .Values.image.pullSecrets }}{{ $secrets = append $secrets (ternary (dict "name" .) . (kindIs "string" .)) }}{{ end }}
+{{- toYaml $secrets }}
+{{- end }}
+
 {{- define "tidemark.container" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -172,7 +179,7 @@ resources: {{- toYaml .pool.resources | nindent 2 }}
 {{- end }}
 {{- range list "advertised.listeners" "listener.security.protocol.map" }}
 {{- if hasKey $.Values.config . }}
-{{- fail (printf "config: %s is managed by the chart if external.type is set; remove it" .) }}
+{{- fail (printf "config: %s is managed by the chart if external.type is set; remove it, and use external.host or external.securityProtocol" .) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -35,7 +35,7 @@ spec:
   enableServiceLinks: false
   terminationGracePeriodSeconds: {{ add .Values.shutdown.waitSeconds .Values.shutdown.graceSeconds }}
   securityContext: {{- toYaml .Values.podSecurityContext | nindent 4 }}
-  imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 4 }}
+  imagePullSecrets: {{- include "tidemark.pullSecrets" . | nindent 4 }}
   priorityClassName: {{ .Values.priorityClassName | quote }}
   nodeSelector: {{- toYaml .pool.nodeSelector | nindent 4 }}
   tolerations: {{- toYaml .pool.tolerations | nindent 4 }}

@@ -62,7 +62,7 @@ spec:
       serviceAccountName: {{ include "tidemark.name" . }}
       enableServiceLinks: false
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
+      imagePullSecrets: {{- include "tidemark.pullSecrets" . | nindent 8 }}
       nodeSelector: {{- toYaml $pool.nodeSelector | nindent 8 }}
       tolerations: {{- toYaml $pool.tolerations | nindent 8 }}
       affinity:
