@@ -86,10 +86,13 @@ spec:
         {{- if $shrinks }}
         - name: scale-down
           {{- include "tidemark.container" . | nindent 10 }}
-          {{- $removed := untilStep (int $pool.replicas) $had 1 | join " " }}
-          {{- $canRemove := printf "kubernetes can-remove %s --command-config /etc/tidemark/config/client.properties --bootstrap-server %s" $removed (include "tidemark.seeds" .) }}
-          args: [version, "--"]
-          {{- include "tidemark.nodeEnv" (merge (dict "command" $canRemove "fallback" "version --") .) | nindent 10 }}
+          {{- $removed := untilStep (int $pool.replicas) $had 1 }}
+          {{- $connect := printf "--command-config /etc/tidemark/config/client.properties --bootstrap-server %s" (include "tidemark.seeds" .) }}
+          {{- $canRemove := printf "kubernetes can-remove %s %s" (join " " $removed) $connect }}
+          {{- /* No command of 0.4 fails on remaining replicas. This one fails unless each broker's decommission has started. */}}
+          {{- $fallback := printf "config get --cluster tidemark.placement.drain.%s %s --" (join " tidemark.placement.drain." $removed) $connect }}
+          args: {{ splitList " " $fallback | toJson }}
+          {{- include "tidemark.nodeEnv" (merge (dict "command" $canRemove "fallback" $fallback) .) | nindent 10 }}
           volumeMounts: {{- include "tidemark.nodeMounts" . | nindent 12 }}
         {{- end }}
       volumes:
