@@ -55,7 +55,16 @@ func TestUpgradeRepairsThePreviousUpgrade(t *testing.T) {
 	underLoad(t, "replicas=3", func(r *release) {
 		r.run(upgrade("--set resources.requests.cpu=5000"))
 		r.awaitPod(2, isPending)
-		r.writable()
+		if notes := r.run(upgrade(newSetting)); !strings.Contains(notes, "tidemark-2 is Pending") {
+			t.Errorf("Helm does not report why the rolling update pauses:\n%s", notes)
+		}
+		wait.Stays(t, 20*time.Second, func() error {
+			r.writable()
+			if r.run("kubectl get pod tidemark-0 tidemark-1 -o jsonpath={.items[*].metadata.deletionTimestamp}") != "" {
+				return errors.New("the rolling update has not paused")
+			}
+			return nil
+		})
 		r.apply("--set resources.requests.cpu=60m")
 	})
 }
@@ -145,6 +154,7 @@ func TestUninstall(t *testing.T) {
 func TestGrowVolumes(t *testing.T) {
 	underLoad(t, "persistence.size=1Gi", func(r *release) {
 		pods := r.pods()
+		r.rejects("--reset-values", "--reuse-values")
 		r.rejects("--set persistence.size=30Gi", "--cascade=orphan")
 		for _, claim := range strings.Fields(r.run("kubectl get pvc -o name")) {
 			r.run("kubectl patch " + claim + ` -p {"spec":{"resources":{"requests":{"storage":"30Gi"}}}}`)

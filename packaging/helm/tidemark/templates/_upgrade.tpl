@@ -24,6 +24,6 @@ So pods that are down do no harm if they come first, as they do after an upgrade
 {{- define "tidemark.checkSize" -}}
 {{- $was := dig "metadata" "annotations" "tidemark/size" .pool.size .installed }}
 {{- if ne $was .pool.size }}
-{{- fail (printf "an upgrade cannot change the volume size from %s to %s. Grow each claim with kubectl patch pvc, run kubectl delete statefulset %s -n %s --cascade=orphan, and upgrade again" $was .pool.size .pool.name .Release.Namespace) }}
+{{- fail (printf "an upgrade cannot change the volume size from %s to %s. To keep it, pass the release's values or --reuse-values. Otherwise grow each claim with kubectl patch pvc, run kubectl delete statefulset %s -n %s --cascade=orphan, and upgrade again" $was .pool.size .pool.name .Release.Namespace) }}
 {{- end }}
 {{- end }}
