@@ -70,6 +70,15 @@ func TestDedicatedControllers(t *testing.T) {
 	r.finish()
 }
 
+func TestIdentityAndExtraObjects(t *testing.T) {
+	const extra = "extraObjects[0].apiVersion=v1,extraObjects[0].kind=ConfigMap,extraObjects[0].metadata.name=extra"
+	underLoad(t, "podLabels.identity=true,serviceAccount.annotations.role=tiered,"+extra, func(r *release) {
+		r.shows("kubectl get pods -l identity=true", "tidemark-2")
+		r.shows("kubectl get serviceaccount tidemark -o jsonpath={.metadata.annotations.role}", "tiered")
+		r.run("kubectl get configmap extra")
+	})
+}
+
 func TestExternalAuthentication(t *testing.T) {
 	const external = "10.200.0.11:31000" // the first Kubernetes node
 	underLoad(t, "replicas=3", func(r *release) {

@@ -1,12 +1,19 @@
 package kubernetes
 
 import (
+	"fmt"
+	"os/exec"
+	"strings"
 	"testing"
 
 	"tidemark/test/cluster"
+	"tidemark/test/wait"
 )
 
-const offline = "kubectl exec tidemark-0 -c hold -- tidemark "
+const (
+	offline = "kubectl exec tidemark-0 -c hold -- tidemark "
+	volume  = "/proc/1/root/var/lib/kafka/" // as an attached container finds it
+)
 
 func TestRecoverTheQuorum(t *testing.T) {
 	underLoad(t, "replicas=3", func(r *release) {
@@ -20,6 +27,7 @@ func TestRecoverTheQuorum(t *testing.T) {
 		r.run(upgrade("--set-json hold=[1,2]"))
 		r.awaitPod(0, isReady)
 		r.apply("--set-json hold=[]")
+		r.awaitVoters()
 		t.Log(try(tidemark("elect --unclean --topic orders --yes"))) // needed only after an unclean shutdown
 		cluster.WaitISR(t, bootstrap, "orders", 3, patience)
 	})
@@ -30,7 +38,6 @@ func TestOfflineCommandsAndALostVolume(t *testing.T) {
 		r.hold("[0]")
 		r.run(offline + "storage check" + serverSettings)
 		r.run(offline + "storage strays list" + serverSettings)
-		const volume = "/proc/1/root/var/lib/kafka/"
 		r.busybox("hold", "mv "+volume+"data/__cluster_metadata-0 "+volume+"old-metadata")
 		r.awaitPod(0, "jsonpath={.status.ephemeralContainerStatuses[0].state.terminated.reason}=Completed")
 		r.writable()
@@ -39,5 +46,78 @@ func TestOfflineCommandsAndALostVolume(t *testing.T) {
 		r.run("kubectl delete pod tidemark-0" + inTime)
 		r.apply("--set-json hold=[]")
 		cluster.WaitISR(t, bootstrap, "orders", 3, patience)
+	})
+}
+
+// shell attaches a container to a held pod, and returns the start of a command line that runs in it.
+func (r *release) shell(pod string) string {
+	r.t.Helper()
+	r.shows("kubectl logs "+pod+" -c hold", "is held")
+	return r.attach(pod, "hold")
+}
+
+func (r *release) attach(pod, target string) string {
+	r.t.Helper()
+	r.run("kubectl debug " + pod + " -c shell --profile restricted --image localhost/pause:1 --image-pull-policy Never --target " + target)
+	shell := "kubectl exec -i " + pod + " -c shell -- /bin/busybox "
+	r.shows(shell+"true", "")
+	return shell
+}
+
+// pipe runs a command line that has redirections.
+func (r *release) pipe(line string) {
+	r.t.Helper()
+	mustRun(r.t, exec.Command("bash", "-o", "pipefail", "-c", line))
+}
+
+func TestRestoreAFileLevelBackup(t *testing.T) {
+	underLoad(t, "replicas=3", func(r *release) {
+		const pods = "tidemark-0 tidemark-1 tidemark-2"
+		r.run(upgrade("--set-json hold=[0,1,2]"))
+		r.run("kubectl delete pod " + pods + inTime)
+		for pod := range strings.FieldsSeq(pods) {
+			r.pipe(fmt.Sprintf("%star -c -C %s data >%s.tar", r.shell(pod), volume, pod))
+		}
+		r.run("kubectl delete pvc --all --wait=false")
+		r.run("kubectl delete pod " + pods + inTime)
+		for pod := range strings.FieldsSeq(pods) {
+			r.pipe(fmt.Sprintf("%star -x -C %s <%s.tar", r.shell(pod), volume, pod))
+		}
+		r.apply("--set-json hold=[]")
+	})
+}
+
+func TestRecoverDedicatedControllersFromABroker(t *testing.T) {
+	underLoad(t, "dedicatedControllers.enabled=true", func(r *release) {
+		const first, controllers = "tidemark-controller-1000", " -l app.kubernetes.io/name=tidemark-controller"
+		id := r.run(tidemark("cluster id"))
+		r.run(upgrade("--set-json hold=[1000,1001,1002]"))
+		r.run("kubectl delete pvc --wait=false" + controllers)
+		r.run("kubectl delete pod" + controllers + inTime)
+		to := r.shell(first)
+		r.writable()
+
+		r.run(to + "mkdir " + volume + "copy")
+		r.pipe(r.attach("tidemark-0", "tidemark") + "tar -c -C " + volume + "data meta.properties __cluster_metadata-0 | " +
+			to + "tar -x -C " + volume + "copy")
+		const held = "kubectl exec " + first + " -c hold -- tidemark "
+		r.run(held + "storage format --cluster-id " + id + serverSettings)
+		r.run(held + "quorum recover --from /var/lib/kafka/copy --stopped 1001,1002 --yes" + serverSettings)
+		r.run(upgrade("--set-json hold=[1001,1002]"))
+		r.run("kubectl wait pod/" + first + " --for " + isReady + inTime)
+		r.apply("--set-json hold=[]")
+		r.awaitVoters()
+		r.run(tidemark("topics create recovered"))
+	})
+}
+
+func (r *release) awaitVoters() {
+	r.t.Helper()
+	wait.For(r.t, patience, func() error {
+		out, err := try(tidemark("cluster quorum"))
+		if err == nil && strings.Count(out, "follower") != 2 {
+			err = fmt.Errorf("want three voters:\n%s", out)
+		}
+		return err
 	})
 }

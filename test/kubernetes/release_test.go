@@ -45,7 +45,8 @@ func underLoad(t *testing.T, values string, scenario func(*release)) {
 func newRelease(t *testing.T) *release {
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(try("kubectl get pods,pvc,events -o wide"))
+			t.Log(try("kubectl get pods,pvc -o wide"))
+			t.Log(try("kubectl get events --field-selector type=Warning"))
 			t.Log(try("kubectl logs -l app.kubernetes.io/instance=tidemark --all-containers --prefix --ignore-errors --tail 40"))
 		}
 	})
