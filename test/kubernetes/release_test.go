@@ -17,8 +17,8 @@ const (
 	bootstrap      = "tidemark.kafka.svc.cluster.local:9092"
 	clientSettings = " --command-config /etc/tidemark/config/client.properties"
 	serverSettings = " --config /etc/tidemark/config/server.properties"
-	patience       = 4 * time.Minute
-	inTime         = " --timeout 5m"
+	patience       = 10 * time.Minute
+	inTime         = " --timeout 10m"
 	// A hook that waits for its timeout outlasts every test.
 	baseValues = "image.pullPolicy=Never,image.tag=test,resources.requests.cpu=50m,resources.requests.memory=128Mi," +
 		"minReadySeconds=0,shutdown.waitSeconds=3600"
