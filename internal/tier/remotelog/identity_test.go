@@ -169,3 +169,23 @@ func TestUploadIntoAnEmptyMountPointDoesNotMoveTheStore(t *testing.T) {
 		w.want("the check", b.WrongStore(), true)
 	})
 }
+
+// The leader misses a finished segment in the empty mount point, and has uploaded it again before it reads the marker.
+func TestSecondCopyInAnEmptyMountPointIsNotFinished(t *testing.T) {
+	story(t, func(w *world) {
+		b := newSite(w, 1).join(1, "", newLog(true).add(2, 10))
+		w.pass(3 * time.Second)
+		recorded, unmounted := b.image.Load().StoreID(), make(chan struct{})
+		w.inject("read", layout.LogSuffix, objstore.Fault{Until: unmounted})
+		b.log.add(1, 10)
+		w.pass(100 * time.Millisecond)
+		w.want("finished segments", b.partition().RemoteSegments, 3)
+		for _, key := range w.store.Keys() {
+			_ = w.store.Delete(w.t.Context(), key)
+		}
+		close(unmounted)
+		w.pass(2 * tier.LateWriteLimit)
+		w.want("finished segments", b.partition().RemoteSegments, 3)
+		w.want("the store's ID", b.image.Load().StoreID(), recorded)
+	})
+}

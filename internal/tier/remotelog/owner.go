@@ -56,7 +56,7 @@ func (m *Manager) mayUpload(ctx context.Context) error {
 	return m.checkOwner(ctx, tier.MarkerAgeForUpload)
 }
 
-// confirmStore reads the marker after an upload, because a mount can be lost after mayUpload. A finished segment in
+// confirmStore reads the marker before a segment is recorded as finished, because a mount can be lost at any time. A segment in
 // the empty mount point would pass checkKnownSegment, and the cluster would adopt that directory as its store.
 func (m *Manager) confirmStore(ctx context.Context) error {
 	recorded := m.image.Load().StoreID()

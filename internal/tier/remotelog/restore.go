@@ -73,6 +73,9 @@ func (r *replica) restoreFromManifests(t *term, s survey) error {
 		}
 	}
 	joined, err := r.join(t.ctx, found)
+	if err == nil && len(joined.segments) > 0 {
+		err = m.confirmStore(t.ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -130,6 +133,9 @@ func (r *replica) rescue(t *term, s survey, upload tier.Segment) error {
 	case isMissingOrCorrupt(err):
 		return r.checkCovers(t, s.Covers[upload.ID]) // one read can fail by chance
 	case err != nil:
+		return err
+	}
+	if err := r.m.confirmStore(t.ctx); err != nil {
 		return err
 	}
 	r.m.cfg.Log.Warn("finishing an interrupted upload, because the other copy is missing or corrupt", "partition", r.id.String(),
