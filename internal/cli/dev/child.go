@@ -34,9 +34,9 @@ func (n *devNode) start(env command.Env) error {
 	cmd := exec.Command(env.Self, "server", n.properties)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = plainEnviron(env.Environ)
-	// Its own process group: Ctrl-C reaches only the parent, which then stops the
-	// nodes in order. If the parent is killed, the kernel stops the nodes.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
+	// Its own process group: Ctrl-C reaches only the parent, which then stops the nodes gracefully.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	stopWithParent(cmd.SysProcAttr)
 	c := &child{cmd: cmd, started: time.Now(), done: make(chan struct{})}
 	ready := make(chan error, 1)
 	go func() {
