@@ -31,8 +31,11 @@ func TestTestcontainersModules(t *testing.T) {
 		return
 	}
 	// The modules fall back to well-known sockets. They must not find this machine's container engine.
-	if err := unix.Mount("tmpfs", "/run", "tmpfs", 0, ""); err != nil {
-		t.Fatal(err)
+	// Podman's network plug-ins keep their address leases in /var/lib, whatever its storage is.
+	for _, dir := range []string{"/run", "/var/lib"} {
+		if err := unix.Mount("tmpfs", dir, "tmpfs", 0, ""); err != nil {
+			t.Fatal(err)
+		}
 	}
 	stdoutOf(t, "ip", "link", "set", "lo", "up")
 	e := newEngine(t, imageTar(t, "compat", "-userland", userland(t)), "tidemark-compat")

@@ -2,7 +2,8 @@
 const { KafkaContainer } = require("@testcontainers/kafka");
 
 async function main(image) {
-  const kafka = await new KafkaContainer(image).withKraft().start();
+  // On Podman, the module waits for a host port for each port that the image exposes.
+  const kafka = await new KafkaContainer(image).withKraft().withExposedPorts(9092, 9644).start();
   console.log(`bootstrap ${kafka.getHost()}:${kafka.getMappedPort(9093)}`);
   process.stdin.on("end", () => kafka.stop()).resume();
 }
