@@ -187,7 +187,7 @@ func checkFiles(t *testing.T, packages string, archs []string) {
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s", command, err, out)
 			}
-			checkDocumentation(t, filepath.Join(dir, binary, "../../share/doc/tidemark"))
+			checkDocumentation(t, filepath.Join(dir, binary, "../../share/doc/tidemark"), arch.name)
 			f, err := elf.Open(filepath.Join(dir, binary))
 			if err != nil {
 				t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 )
 
 // checkDocumentation checks the documentation directory of an unpacked package.
-func checkDocumentation(t *testing.T, dir string) {
+func checkDocumentation(t *testing.T, dir, arch string) {
 	t.Helper()
 	for file, want := range map[string]string{
 		"CHANGELOG.md":                        "# Changelog",
@@ -26,6 +26,9 @@ func checkDocumentation(t *testing.T, dir string) {
 		if text, err := os.ReadFile(filepath.Join(dir, file)); !strings.Contains(string(text), want) {
 			t.Errorf("%s in %s lacks %q: %v", file, dir, want, err)
 		}
+	}
+	if sbom, _ := os.ReadFile(filepath.Join(dir, "sbom.cdx.json")); !strings.Contains(string(sbom), "goarch="+arch) {
+		t.Errorf("the SBOM in %s is not for %s", dir, arch)
 	}
 }
 
