@@ -41,10 +41,8 @@ func confined(t *testing.T) bool {
 	if err := canConfine(); err != nil {
 		t.Skipf("cannot confine Kubernetes: %v", err)
 	}
-	for _, program := range []string{"micromamba", "/usr/sbin/nft"} {
-		if _, err := exec.LookPath(program); err != nil {
-			apachekafka.Missing(t, program, err)
-		}
+	if _, err := exec.LookPath("/usr/sbin/nft"); err != nil {
+		apachekafka.Missing(t, "nftables", err)
 	}
 	pid := startNamespaces(t, prepare(t))
 	mustRun(t, enter(pid, "bash", "inside.sh", "cluster", "a1", "b1", "c1"))
