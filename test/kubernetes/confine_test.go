@@ -113,7 +113,8 @@ func prepare(t *testing.T) string {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("bash", "test/kubernetes/prepare.sh", dir, tools, self, cluster.Binary(t),
-		cluster.BuildRelease(t, cluster.FourthRelease), cluster.FourthRelease, fmt.Sprint(firstID))
+		cluster.BuildRelease(t, cluster.FourthRelease), cluster.FourthRelease, fmt.Sprint(firstID),
+		cluster.BuildRelease(t, cluster.ThirdRelease), cluster.ThirdRelease)
 	cmd.Dir = repository
 	mustRun(t, cmd)
 	return dir

@@ -43,11 +43,26 @@ func TestUpgradeWhileAPodIsPending(t *testing.T) {
 		r.awaitPod(0, isPending)
 		r.rejects(newSetting, "tidemark-0 is not ready (Pending)")
 
+		const status, waiting = "kubectl rollout status statefulset/tidemark --watch=false", "Waiting for 1 pods to be ready"
+		pods := r.pods()
+		r.shows(status, waiting)
+		r.run(upgrade("--set-json hold=[0]"))
+		r.shows(status, waiting)
+		r.run("helm rollback tidemark 1")
+		r.shows(status, waiting)
+
 		r.run(upgrade(`--set upgrade.manual=true --set-json tolerations=[{"key":"reserved","operator":"Exists"}]`))
 		r.rejects("--set upgrade.manual=false", "tidemark-0 is not ready")
+		if _, err := try(status); err == nil || !strings.Contains(err.Error(), "only available for RollingUpdate") {
+			t.Errorf("want the error that the manual quotes, got %v", err)
+		}
+		if r.pods() != pods {
+			t.Fatal("a pod was deleted while tidemark-0 was Pending")
+		}
 		r.run("kubectl delete pod tidemark-0" + inTime)
 		r.awaitPod(0, isReady)
 		r.apply("--set upgrade.manual=false")
+		r.shows(status, "complete")
 	})
 }
 
