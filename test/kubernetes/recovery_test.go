@@ -95,7 +95,7 @@ func TestRecoverDedicatedControllersFromABroker(t *testing.T) {
 		r.run("kubectl delete pvc --wait=false" + controllers)
 		r.run("kubectl delete pod" + controllers + inTime)
 		to := r.shell(first)
-		r.writable()
+		r.rejects(newSetting, "no controller quorum")
 
 		r.run(to + "mkdir " + volume + "copy")
 		r.pipe(r.attach("tidemark-0", "tidemark") + "tar -c -C " + volume + "data meta.properties __cluster_metadata-0 | " +

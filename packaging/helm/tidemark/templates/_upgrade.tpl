@@ -4,19 +4,34 @@ Kubernetes replaces the pods from the highest index, and waits only for those th
 So pods that are down do no harm if they come first, as they do after an upgrade that broke them.
 */}}
 {{- define "tidemark.checkReadiness" -}}
-{{- $down := "" }}
+{{- $down := and .pool.brokers (include "tidemark.lostQuorum" .) }}
 {{- range until (int .existing) }}
 {{- $name := printf "%s-%d" $.pool.name (add $.pool.first .) }}
 {{- $pod := lookup "v1" "Pod" $.Release.Namespace $name }}
-{{- $ready := false }}
-{{- range dig "status" "conditions" list $pod }}
-{{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}{{ $ready = true }}{{ end }}
-{{- end }}
-{{- if not $ready }}
+{{- if not (include "tidemark.isReady" $pod) }}
 {{- $down = printf "%s is not ready (%s)" $name (dig "status" "phase" "missing" $pod) }}
 {{- else if $down }}
 {{- fail (printf "pod %s, and the upgrade would also stop %s. Wait until it is ready. If this upgrade repairs it, add --set upgrade.manual=true, delete the pod, and then set upgrade.manual=false" $down $name) }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* "true" if the pod is ready and not terminating, or empty. */}}
+{{- define "tidemark.isReady" -}}
+{{- range dig "status" "conditions" list . }}
+{{- if and (eq .type "Ready") (eq .status "True") (not $.metadata.deletionTimestamp) }}true{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Names a dedicated controller if no majority of them is ready. A broker that stops then can neither move its leaderships nor return. */}}
+{{- define "tidemark.lostQuorum" -}}
+{{- range $pool := include "tidemark.pools" . | fromJsonArray | rest }}
+{{- $down := list }}
+{{- range until (int $pool.replicas) }}
+{{- $name := printf "%s-%d" $pool.name (add $pool.first .) }}
+{{- if not (include "tidemark.isReady" (lookup "v1" "Pod" $.Release.Namespace $name)) }}{{ $down = append $down $name }}{{ end }}
+{{- end }}
+{{- if ge (mul 2 (len $down)) (int $pool.replicas) }}{{ first $down }} is not ready (no controller quorum){{ end }}
 {{- end }}
 {{- end }}
 
