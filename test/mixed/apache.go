@@ -147,6 +147,9 @@ var harmless = []string{
 var interruptedJob = regexp.MustCompile(`ShareCoordinator.*(snapshotting cold partitions|topic prune|while deleting records).*\n` +
 	`.*(NotCoordinator|NotLeaderOrFollower|CoordinatorLoadInProgress)Exception`)
 
+// inactiveController matches a request that reached a controller before it became active. Kafka logs its own nodes' requests likewise.
+var inactiveController = regexp.MustCompile(`ControllerApis.*Unexpected error handling request.*\n.*NotControllerException`)
+
 func (a *apache) checkLog() {
 	a.t.Helper()
 	b, err := os.ReadFile(a.Log)
@@ -158,7 +161,8 @@ func (a *apache) checkLog() {
 	for i, l := range lines {
 		withCause := strings.Join(lines[i:min(i+2, len(lines))], "\n")
 		known := slices.ContainsFunc(harmless, func(h string) bool { return strings.Contains(withCause, h) })
-		if (severe.MatchString(l) && !known && !interruptedJob.MatchString(withCause)) || strings.Contains(l, "metadata loading fault") {
+		known = known || interruptedJob.MatchString(withCause) || inactiveController.MatchString(withCause)
+		if (severe.MatchString(l) && !known) || strings.Contains(l, "metadata loading fault") {
 			a.t.Errorf("the Apache Kafka broker logged:\n%s", strings.Join(lines[i:min(i+12, len(lines))], "\n"))
 		}
 	}
