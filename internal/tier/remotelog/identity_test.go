@@ -189,3 +189,22 @@ func TestSecondCopyInAnEmptyMountPointIsNotFinished(t *testing.T) {
 		w.want("the store's ID", b.image.Load().StoreID(), recorded)
 	})
 }
+
+// Beside older nodes, the cluster has not recorded a store ID.
+func TestUploadIntoAnEmptyMountPointWithoutAStoreID(t *testing.T) {
+	story(t, func(w *world) {
+		b := w.start(newLog(true).add(2, 10))
+		w.pass(3 * time.Second)
+		unmounted := make(chan struct{})
+		w.inject("write", layout.LogSuffix, objstore.Fault{Until: unmounted})
+		b.log.add(1, 10)
+		w.pass(3 * time.Second)
+		for _, key := range w.store.Keys() {
+			_ = w.store.Delete(w.t.Context(), key)
+		}
+		close(unmounted)
+		w.pass(time.Minute)
+		w.want("finished segments", b.partition().RemoteSegments, 2)
+		w.want("the check", b.WrongStore(), true)
+	})
+}

@@ -60,12 +60,12 @@ func (m *Manager) mayUpload(ctx context.Context) error {
 // the empty mount point would pass checkKnownSegment, and the cluster would adopt that directory as its store.
 func (m *Manager) confirmStore(ctx context.Context) error {
 	recorded := m.image.Load().StoreID()
-	if recorded == "" {
-		return nil
-	}
 	marker, err := m.readMarker(ctx) // outside checkOwner, which would serialize the uploads
-	if err != nil || marker.StoreID == recorded {
+	if err != nil {
 		return err
+	}
+	if marker.ClusterID == m.cfg.ClusterID && (recorded == "" || marker.StoreID == recorded) { // no ID is recorded beside older nodes
+		return nil
 	}
 	changed := fmt.Errorf("the marker of %s changed during the upload", m.cfg.Bucket)
 	return cmp.Or[error](m.checkOwner(ctx, 0), classified{ClassOwnership, changed})

@@ -21,7 +21,7 @@ func TestUploadStartsImmediatelyAndIdleCostsNothing(t *testing.T) {
 
 		w.taken()
 		log.add(1, 10)
-		w.want("requests to upload and confirm a segment", len(w.taken()), 6)
+		w.want("requests to upload and confirm a segment", len(w.taken()), 7)
 		w.pass(time.Hour)
 		w.want("requests while idle", w.taken(), "[]")
 		w.want("counters", b.Status().Topics["orders"], Counters{CopyBytes: 3 * 780, CopyRequests: 3})
