@@ -75,16 +75,16 @@ func (p *FailbackPlan) Unstable(topic string, partition int32) model.Offset {
 // LowerFork extends Discard[i] to the start of the batch in which its fork lies, because a log cannot keep part of a batch.
 func (p *FailbackPlan) LowerFork(i int, base model.Offset) {
 	d := &p.Discard[i]
+	tp := model.TopicPartition{Topic: d.Topic, Partition: d.Partition}
 	for _, r := range p.requests {
 		if r.Name == d.Topic {
-			r.Forks[d.Partition] = base
+			r.Forks[d.Partition], p.forks[tp] = base, int64(base)
 			r.Unstable[d.Partition] = max(0, r.Unstable[d.Partition]-(d.From-base))
 		}
 	}
-	tp := model.TopicPartition{Topic: d.Topic, Partition: d.Partition}
 	p.Warnings = append(p.Warnings, fmt.Sprintf("%s differs from the source before the failover's offset %d, as after a restore of the "+
 		"disks; if it also differs before offset %d, it will stop as %s", tp, d.From, base, mirror.SourceDiverged))
-	d.From, p.forks[tp] = base, int64(base)
+	d.From = base
 }
 
 // FindCappedGroups sets CappedGroups. It fails if one of them has members.

@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -14,47 +15,81 @@ import (
 const countTimeout = time.Minute
 
 // CountLosses sets p.Lost, and lowers the forks that lie inside a batch. It reads the discarded records, so it requires READ on the
-// topics. Without it, the leader of such a partition stops and names the batch.
+// topics. Without it, the leader of such a partition stops and names the batch, unless it runs release 0.4.
 func CountLosses(ctx context.Context, admin *ops.Admin, p *ops.FailbackPlan) error {
-	ctx, cancel := context.WithTimeout(ctx, countTimeout)
-	defer cancel()
-	lost := &ops.LostRecords{}
 	if len(p.Discard) == 0 {
-		p.Lost = lost
+		p.Lost = &ops.LostRecords{}
 		return nil
 	}
-	catalog, err := admin.Catalog(ctx, p.Topics)
+	lookup, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	catalog, err := admin.Catalog(lookup, p.Topics)
 	if err != nil {
 		return err
 	}
 	var all []model.TopicPartition
 	for _, r := range p.Discard {
-		all = append(all, model.TopicPartition{Topic: r.Topic, Partition: r.Partition})
+		tp := model.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+		if int(r.Partition) >= len(catalog.Topics[r.Topic].Partitions) {
+			return fmt.Errorf("the metadata lacks %v", tp)
+		}
+		all = append(all, tp)
 	}
-	starts, _, err := admin.LogRanges(ctx, all)
+	starts, _, err := admin.LogRanges(lookup, all)
 	if err != nil {
 		return err
 	}
-	for i, r := range p.Discard {
-		topic := catalog.Topics[r.Topic]
-		if int(r.Partition) >= len(topic.Partitions) {
-			return fmt.Errorf("the metadata lacks %v", all[i])
-		}
+	return countLosses(ctx, p, starts, func(ctx context.Context, tp model.TopicPartition, from, to int64) ops.Batches {
+		return admin.ReadBatches(ctx, catalog.Topics[tp.Topic], tp.Partition, from, to, false)
+	})
+}
+
+// batchReader returns the batches that have offsets in [from, to).
+type batchReader func(ctx context.Context, tp model.TopicPartition, from, to int64) ops.Batches
+
+func countLosses(ctx context.Context, p *ops.FailbackPlan, starts map[model.TopicPartition]int64, read batchReader) error {
+	// The forks decide what is truncated, so they must not depend on how far the count gets.
+	if err := lowerForks(ctx, p, starts, read); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	lost := &ops.LostRecords{}
+	for _, r := range p.Discard {
+		tp := model.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 		losses := mirror.Losses{Cut: r.From}
-		from := max(int64(r.From-p.Unstable(r.Topic, r.Partition)), starts[all[i]])
-		next := admin.ReadBatches(ctx, topic, r.Partition, from, int64(r.To), false)
+		next := read(ctx, tp, max(int64(r.From-p.Unstable(r.Topic, r.Partition)), starts[tp]), int64(r.To))
 		for b, err := next(); b != nil || err != nil; b, err = next() {
 			if err != nil {
 				return err
 			}
 			losses.Add(b)
-			if b.BaseOffset() < r.From && r.From < b.NextOffset() && int64(r.From) > starts[all[i]] {
-				p.LowerFork(i, b.BaseOffset())
-			}
 		}
 		lost.Records += losses.Records
 		lost.BelowFork += losses.BelowCut
 	}
 	p.Lost = lost
 	return nil
+}
+
+// lowerForks reads the batch at each fork. It continues after a partition that cannot be read, but not after a timeout.
+func lowerForks(ctx context.Context, p *ops.FailbackPlan, starts map[model.TopicPartition]int64, read batchReader) error {
+	var first error
+	for i, r := range p.Discard {
+		tp := model.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+		if int64(r.From) <= starts[tp] {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, countTimeout)
+		b, err := read(ctx, tp, int64(r.From), int64(r.To))()
+		expired := ctx.Err()
+		cancel()
+		if b != nil && b.BaseOffset() < r.From {
+			p.LowerFork(i, b.BaseOffset())
+		}
+		if first = cmp.Or(first, err, expired); expired != nil {
+			break
+		}
+	}
+	return first
 }
