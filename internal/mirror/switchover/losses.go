@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
+	"tidemark/internal/record"
 )
 
 // countTimeout limits how long a preview reads the records that a failback discards.
@@ -23,23 +24,19 @@ func CountLosses(ctx context.Context, admin *ops.Admin, p *ops.FailbackPlan) err
 	}
 	lookup, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
-	catalog, err := admin.Catalog(lookup, p.Topics)
-	if err != nil {
-		return err
-	}
 	var all []model.TopicPartition
 	for _, r := range p.Discard {
-		tp := model.TopicPartition{Topic: r.Topic, Partition: r.Partition}
-		if int(r.Partition) >= len(catalog.Topics[r.Topic].Partitions) {
-			return fmt.Errorf("the metadata lacks %v", tp)
-		}
-		all = append(all, tp)
+		all = append(all, model.TopicPartition{Topic: r.Topic, Partition: r.Partition})
 	}
-	starts, _, err := admin.LogRanges(lookup, all)
-	if err != nil {
-		return err
+	var starts ops.Offsets
+	catalog, err := admin.Catalog(lookup, p.Topics)
+	if err == nil {
+		starts, _, err = admin.LogRanges(lookup, all) // an error affects only the partitions that starts lacks
 	}
 	return countLosses(ctx, p, starts, func(ctx context.Context, tp model.TopicPartition, from, to int64) ops.Batches {
+		if _, listed := starts[tp]; !listed || int(tp.Partition) >= len(catalog.Topics[tp.Topic].Partitions) {
+			return func() (record.Batch, error) { return nil, cmp.Or(err, fmt.Errorf("the metadata lacks %v", tp)) }
+		}
 		return admin.ReadBatches(ctx, catalog.Topics[tp.Topic], tp.Partition, from, to, false)
 	})
 }
@@ -47,7 +44,7 @@ func CountLosses(ctx context.Context, admin *ops.Admin, p *ops.FailbackPlan) err
 // batchReader returns the batches that have offsets in [from, to).
 type batchReader func(ctx context.Context, tp model.TopicPartition, from, to int64) ops.Batches
 
-func countLosses(ctx context.Context, p *ops.FailbackPlan, starts map[model.TopicPartition]int64, read batchReader) error {
+func countLosses(ctx context.Context, p *ops.FailbackPlan, starts ops.Offsets, read batchReader) error {
 	// The forks decide what is truncated, so they must not depend on how far the count gets.
 	if err := lowerForks(ctx, p, starts, read); err != nil {
 		return err
@@ -73,23 +70,31 @@ func countLosses(ctx context.Context, p *ops.FailbackPlan, starts map[model.Topi
 }
 
 // lowerForks reads the batch at each fork. It continues after a partition that cannot be read, but not after a timeout.
-func lowerForks(ctx context.Context, p *ops.FailbackPlan, starts map[model.TopicPartition]int64, read batchReader) error {
-	var first error
+func lowerForks(ctx context.Context, p *ops.FailbackPlan, starts ops.Offsets, read batchReader) error {
+	var first, expired error
+	var unchecked []model.TopicPartition
 	for i, r := range p.Discard {
 		tp := model.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 		if int64(r.From) <= starts[tp] {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, countTimeout)
-		b, err := read(ctx, tp, int64(r.From), int64(r.To))()
-		expired := ctx.Err()
-		cancel()
-		if b != nil && b.BaseOffset() < r.From {
+		var b record.Batch
+		err := expired
+		if err == nil {
+			ctx, cancel := context.WithTimeout(ctx, countTimeout)
+			b, err = read(ctx, tp, int64(r.From), int64(r.To))()
+			expired = ctx.Err()
+			cancel()
+		}
+		if err != nil {
+			first, unchecked = cmp.Or(first, err), append(unchecked, tp)
+		} else if b != nil && b.BaseOffset() < r.From {
 			p.LowerFork(i, b.BaseOffset())
 		}
-		if first = cmp.Or(first, err, expired); expired != nil {
-			break
-		}
+	}
+	if first != nil {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("cannot read the batch at the fork of %v; if this cluster's disks were restored "+
+			"and a fork lies inside a batch, that partition stops, or a leader on release 0.4 discards the whole batch", unchecked))
 	}
 	return first
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"tidemark/internal/diagnosis/report"
@@ -47,6 +48,9 @@ func TestForksAreLoweredEvenIfTheCountFails(t *testing.T) {
 			})
 			if forks := []model.Offset{p.Discard[0].From, p.Discard[1].From}; !errors.Is(err, c.err) || !slices.Equal(forks, c.forks) {
 				t.Errorf("forks %v, %v; want %v, %v", forks, err, c.forks, c.err)
+			}
+			if warned := strings.Contains(strings.Join(p.Warnings, "\n"), "at the fork of [a-0];"); warned != (c.failsRead == 1) {
+				t.Errorf("warnings %q", p.Warnings)
 			}
 			if (p.Lost != nil) != (c.err == nil) || p.Lost != nil && p.Lost.Records != 8 {
 				t.Errorf("lost %+v", p.Lost)
