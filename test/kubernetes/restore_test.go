@@ -94,7 +94,7 @@ func TestRestoreFromABackupAndTieredStorage(t *testing.T) {
 	r.pipe("helm get values tidemark -o yaml >values.yaml")
 	r.run("helm uninstall tidemark")
 	r.run("kubectl delete pvc data-tidemark-0 data-tidemark-1 data-tidemark-2" + inTime)
-	r.run("helm install tidemark /lab/chart -f values.yaml --set clusterId=" + id)
+	r.run("helm install tidemark /lab/chart -f values.yaml --set clusterId=" + id + ",upgrade.manual=false --set-json hold=[]")
 	r.awaitRollout()
 	r.awaitBrokers()
 	r.run(tidemark("tiered recover " + store + " --dry-run"))
@@ -182,7 +182,9 @@ func TestRepairMetadata(t *testing.T) {
 	r.prints(tidemark("metadata repair --dry-run"), "Remove config")
 	r.run(tidemark("metadata repair --save /var/lib/kafka/removed.json --yes"))
 	var saved []struct{ Fields struct{ Value string } }
-	file := r.run(r.attach("tidemark-0", "tidemark") + "cat " + volume + "removed.json")
+	shell := r.attach("tidemark-0", "tidemark")
+	file := r.run(shell + "cat " + volume + "removed.json")
+	r.run(shell + "rm " + volume + "removed.json")
 	if err := json.Unmarshal([]byte(file), &saved); err != nil || len(saved) != 1 || saved[0].Fields.Value != value {
 		t.Errorf("the file lacks the removed value: %v: %.300s", err, file)
 	}
