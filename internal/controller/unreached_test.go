@@ -65,4 +65,7 @@ func TestUnreachedBrokerLeadsAsALastResort(t *testing.T) {
 	if n := g.led(2) + g.led(3); n != 8 {
 		t.Errorf("%d partitions have a leader, want 8", n)
 	}
+	if isr := g.partition(0).ISR; len(isr) != 2 {
+		t.Errorf("the ISR is %v, want both survivors, as after any clean election", isr)
+	}
 }

@@ -28,3 +28,15 @@ func TestRewindIsStoredAndHappensOnce(t *testing.T) {
 	h.failover()
 	wantStart(8, false)
 }
+
+func TestOnlyAResetBeforeTheElectionIsRewound(t *testing.T) {
+	for electedAfter, want := range map[time.Duration]model.Offset{-time.Second: 10, time.Second: 4} {
+		h := newHost(t, 100)
+		tenure := model.Tenure{Epoch: 2, Start: 4, Since: h.now.Add(electedAfter)}
+		h.want(send(h, h.core.Initialize, Initialize{Key: key, StateEpoch: 1, Start: 10}), nil)
+		h.wait(2 * time.Second)
+		if r := send(h, h.core.Read, Read{Key: key, LeaderEpoch: 2, Tenure: tenure}); r.Err != nil || r.Start != want {
+			t.Errorf("elected %v after the reset: got %+v, want start offset %d", electedAfter, r, want)
+		}
+	}
+}
