@@ -53,6 +53,7 @@ type entry struct {
 	offset     int64
 	toMarker   int64 // the distance to its transaction marker
 	acked      bool
+	revived    bool      // a restore has undone its deletion
 	confirmed  time.Time // when an acknowledgement or a read showed that it is committed
 }
 
@@ -185,6 +186,7 @@ func (l *ledger) snapshot() (now promises) {
 func (l *ledger) rewind(topic string, to promises) {
 	l.each(func(e *entry) {
 		if e.topic == topic && e.promise != forbidden {
+			e.revived = e.revived || e.promise == deleted && to.of(e.id) == required
 			e.promise = to.of(e.id)
 		}
 	})
@@ -230,6 +232,15 @@ func (l *ledger) allowRepeats() {
 func (l *ledger) deleteBefore(p partition, offset int64) {
 	l.each(func(e *entry) {
 		if e.partition == p && e.promise == required && e.offset < offset {
+			e.promise = deleted
+		}
+	})
+}
+
+// deleteRevived accepts that a standby lacks the records below an offset whose deletion was undone only in its source.
+func (l *ledger) deleteRevived(p partition, offset int64) {
+	l.each(func(e *entry) {
+		if e.partition == p && e.promise == required && e.revived && e.offset < offset {
 			e.promise = deleted
 		}
 	})

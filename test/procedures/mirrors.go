@@ -275,7 +275,12 @@ func (w *world) takeOver() {
 			stated.copied = copied.HighWatermark
 			w.ledger.loseLag(p, stated)
 			caughtUp := asked.Add(-time.Duration(min(copied.LagMs, plan.LagMs)) * time.Millisecond)
-			switch missed := slices.IndexFunc(w.active.rewound, caughtUp.Before); {
+			missed := slices.IndexFunc(w.active.rewound, caughtUp.Before)
+			if missed >= 0 { // the stated lag includes the restore, so the deletions before it still hold
+				start, _ := w.offsets(s, p)
+				w.ledger.deleteRevived(p, start)
+			}
+			switch {
 			case otherHistory.MatchString(copied.Reason): // its offsets say nothing about the source's records
 				incomplete = true
 				w.ledger.loseLag(p, lag{since: caughtUp})

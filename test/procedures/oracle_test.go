@@ -35,6 +35,7 @@ func TestOracleAcceptsOnlyStatedLosses(t *testing.T) {
 		{"other offset", in, func(_ *ledger, r records) { r[3].Offset++ }, []int{0, 1, 2, 3}, wrongRecord},
 		{"stated deletion", in, func(l *ledger, _ records) { l.deleteBefore(in, 2) }, []int{2, 3}, ""},
 		{"larger deletion", in, func(l *ledger, _ records) { l.deleteBefore(in, 2) }, []int{3}, lostRecord},
+		{"never deleted in the source", in, func(l *ledger, _ records) { l.deleteRevived(in, 2) }, []int{2, 3}, lostRecord},
 		{"stated lag", in, func(l *ledger, _ records) { l.loseFrom(in, 2) }, []int{0, 1}, ""},
 		{"larger lag", in, func(l *ledger, _ records) { l.loseFrom(in, 2) }, []int{0}, lostRecord},
 		{"marker within the lag", out, func(l *ledger, _ records) { l.loseFrom(out, 4) }, nil, ""},
