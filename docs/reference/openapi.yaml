@@ -3639,6 +3639,10 @@ components:
           type: integer
         mirror:
           type: string
+        older:
+          anyOf:
+            - $ref: '#/components/schemas/mirror.Range'
+            - type: "null"
         openTransactions:
           type: integer
         partition:

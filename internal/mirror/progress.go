@@ -50,7 +50,7 @@ type progress struct {
 }
 
 func newProgress(sinceMs int64, now time.Time) progress {
-	p := progress{sourceEnd: model.NoOffset, probedEnd: model.NoOffset, asOf: now}
+	p := progress{sourceStart: model.NoOffset, sourceEnd: model.NoOffset, probedEnd: model.NoOffset, asOf: now}
 	if sinceMs > 0 && sinceMs < now.UnixMilli() {
 		p.asOf = time.UnixMilli(sinceMs)
 	}
@@ -246,6 +246,9 @@ func (c *Copier) Status(l Local, now time.Time) Status {
 	s.Reverting = c.hasOwnRecords(l)
 	if below := max(p.UnprovenBelow, c.unprovenBelow); below > l.Start {
 		s.UnprovenBelow = below
+	}
+	if c.sourceStart >= 0 && c.sourceStart < l.Start {
+		s.Older = &Range{c.sourceStart, l.Start}
 	}
 	s.Reason, s.Detail = c.explain(l, now)
 	s.OpenTransactions, s.Divergence, s.Drained = l.OpenTxns, c.divergence, p.Drained && p.DrainedEpoch == l.Epoch

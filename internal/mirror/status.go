@@ -92,6 +92,8 @@ type Status struct {
 
 	// UnprovenBelow is that of the Partition, while the log has such records.
 	UnprovenBelow model.Offset `json:"unprovenBelow,omitempty"`
+	// Older are the offsets below the log start offset that the source had at this leader's last fetch.
+	Older *Range `json:"older,omitempty"`
 	// Reverting means that the log still has records of a drill.
 	Reverting bool `json:"reverting,omitempty"`
 

@@ -181,7 +181,7 @@ func (c *Copier) Bounded(start, end model.Offset, l Local, now time.Time) {
 			c.unprovenBelow = l.End
 		}
 		c.agree(l)
-		c.skipTo = start
+		c.skipTo, c.sourceStart = start, model.NoOffset // until the next fetch
 	}
 }
 

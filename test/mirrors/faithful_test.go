@@ -112,6 +112,44 @@ func restoreSource(t *testing.T, startStandby func(source *site) *site) {
 	wantSameLogs(east, west, "orders")
 }
 
+// A restore undoes a deletion in the source. The logs end with the same records, so the mirror continues.
+func TestPlansNameRecordsThatOnlyTheSourceHas(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 1), start(t, 1)
+	east.create("orders", 1)
+	for _, value := range []string{"a", "b", "c"} {
+		east.produce("orders", 0, value)
+	}
+	restore := copyDisks(t, east)
+	east.deleteBefore("orders", 2)
+	west.follow("dr", east, "orders")
+	const warning = "the source had older records that this cluster lacks: orders-0 (0 to 1)"
+	if out := west.mirrors("describe", "dr"); strings.Contains(out, "older records") {
+		t.Errorf("before the restore: %s", out)
+	}
+	restore()
+	east.produce("orders", 0, "d")
+	west.await("dr", "the new record", func(m *report.Mirror) bool { return m.Topics[0].Statuses[0].HighWatermark == 4 })
+	west.wantText(west.mirrors("describe", "dr"), warning)
+	preview := func(args ...string) string {
+		var out []byte
+		west.eventually(func(context.Context) (err error) {
+			out, err = west.command(slices.Concat([]string{"mirrors"}, args, []string{"dr", "--dry-run"})...).CombinedOutput()
+			return err
+		})
+		return string(out)
+	}
+	for _, command := range []string{"promote", "switch", "failover"} {
+		west.wantText(preview(command), warning)
+	}
+	west.wantText(preview("switch", "--follow-retention"), "will delete its older records too")
+
+	cluster.Run(t, "", "topics", "delete", "orders", "--yes", "--bootstrap-server", west.addr)
+	west.await("dr", "a new copy", func(m *report.Mirror) bool { return len(m.Topics) == 1 && m.Topics[0].State == mirror.Mirroring })
+	west.awaitCopy(east, "orders")
+	cluster.WantCommitted(t, west.addr, "orders", 0, "a", "b", "c", "d")
+}
+
 func TestPlansNameUnprovenRecords(t *testing.T) {
 	level.Long(t)
 	east, west := start(t, 1), start(t, 1)

@@ -21,6 +21,8 @@ type risks struct {
 	Stale       []string             `json:"stalePartitions,omitempty"`
 	// Unproven are the offsets below each mirror.Status.UnprovenBelow.
 	Unproven []report.MirrorRange `json:"unproven,omitempty"`
+	// Older has each mirror.Status.Older.
+	Older []report.MirrorRange `json:"older,omitempty"`
 	// OutsideCut are the partitions that the group offsets do not wait for, with the reason.
 	OutsideCut []outsideCut         `json:"outsideCut,omitempty"`
 	Origin     *report.MirrorOrigin `json:"origin,omitempty"`
@@ -57,6 +59,9 @@ func risksOf(m *report.Mirror) (r risks) {
 			r.Unproven = append(r.Unproven, report.MirrorRange{Topic: s.Topic, Partition: s.Partition,
 				Range: mirror.Range{To: s.UnprovenBelow}})
 		}
+		if s.Older != nil {
+			r.Older = append(r.Older, report.MirrorRange{Topic: s.Topic, Partition: s.Partition, Range: *s.Older})
+		}
 		if s.Stale {
 			r.Stale = append(r.Stale, partitionName(&s))
 		}
@@ -79,7 +84,7 @@ func (r risks) maySkip() bool {
 // losses lists what even a planned promotion lacks.
 func losses(m *report.Mirror) []string {
 	r := risksOf(m)
-	return risks{Gaps: r.Gaps, EarlierGaps: r.EarlierGaps, Stale: r.Stale, Unproven: r.Unproven, Origin: r.Origin}.lines()
+	return risks{Gaps: r.Gaps, EarlierGaps: r.EarlierGaps, Stale: r.Stale, Unproven: r.Unproven, Older: r.Older, Origin: r.Origin}.lines()
 }
 
 func (r risks) lines() (lines []string) {
@@ -106,6 +111,7 @@ func (r risks) lines() (lines []string) {
 	}
 	list("Partitions of "+output.Count(r.UncopiedCount, "selected topic")+" were never copied", uncopied)
 	list("The source deleted these records before they were copied", gaps)
+	list("At the last fetch, the source had older records that this cluster lacks", rangeNames(r.Older))
 	list("These compacted partitions missed tombstones or were truncated, so their keys may differ from the source's; copy them "+
 		"again with tidemark mirrors resume --rebuild", r.Stale)
 	list("After an interruption, the source had no record left to compare. If it was restored meanwhile, it has lost or replaced "+

@@ -171,6 +171,9 @@ func (s *Switch) validate(ctx context.Context, m *report.Mirror, o Options) erro
 		reverse.KeepRecords = true
 		s.Warnings = append(s.Warnings, fmt.Sprintf("this cluster keeps less of topic %s than the source, so the reverse mirror gets "+
 			"--keep-records and follows no deletion; to prevent that, use --follow-retention", check.Shorter[0].Topic))
+	} else if len(check.Shorter) > 0 && !reverse.KeepRecords {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("this cluster keeps less of topic %s than the source, which will delete its older "+
+			"records too, because the reverse mirror does not have --keep-records", check.Shorter[0].Topic))
 	}
 	if m.Settings.ACLs {
 		s.Warnings = append(s.Warnings, s.compareGrants(ctx)...)
