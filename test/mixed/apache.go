@@ -139,6 +139,8 @@ var harmless = []string{
 	// A broker becomes the leader between two pipelined batches of a producer, which then retries both. If the
 	// missing batch had been acknowledged, the workload would report its loss.
 	"OutOfOrderSequenceException",
+	// On a busy machine, a controller reports its own delays.
+	"Exceptionally slow controller event",
 	// The share coordinator fences the last write of a deposed partition leader.
 	"Unable to perform write state RPC", "Failed to write the share group state", "leader epoch is smaller than last recorded",
 }
