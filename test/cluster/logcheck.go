@@ -40,7 +40,7 @@ const (
 	releasedFalseAlarms Fault = `replica failed: FENCED_LEADER_EPOCH|log storage error: log closed|` +
 		`metadata of epoch \d+, the log is at \d+|the broker is shutting down|failed to load partition`
 	// SIGKILL can interrupt a write between two pages.
-	tornWrite Fault = `truncating log during recovery .*(incomplete batch header|remain in the file)`
+	tornWrite Fault = `truncating log during recovery .*(incomplete batch header|remain in the file|record batch is truncated)`
 	// A power cut can leave any unflushed file incomplete, but nothing below the recovery point.
 	unflushedFiles Fault = `truncating log during recovery|restart point is unusable|producer snapshot ignored|` +
 		`rebuilding .* from the log|has been rebuilt`
