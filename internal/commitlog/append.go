@@ -245,7 +245,7 @@ func (l *Log) Roll() error {
 }
 
 // roll makes base the begin of a new active segment. An empty active segment
-// is replaced; one that begins at base already is kept (KAFKA-6388).
+// is replaced, unless it begins at base already (KAFKA-6388) or holds the log start offset.
 func (l *Log) roll(base model.Offset, snapshot bool) error {
 	old := l.active()
 	if old.size() == 0 && old.base == base {
@@ -253,7 +253,8 @@ func (l *Log) roll(base model.Offset, snapshot bool) error {
 	}
 	v := l.segments()
 	keep := v[:len(v):len(v)]
-	if old.size() == 0 {
+	replace := old.size() == 0 && old.base > l.Start()
+	if replace {
 		keep = v[: len(v)-1 : len(v)-1]
 	} else if err := l.seal(old); err != nil {
 		return err
@@ -263,11 +264,7 @@ func (l *Log) roll(base model.Offset, snapshot bool) error {
 			return err
 		}
 	}
-	start := l.mu.startRecord // only the first roll has to write it
-	if len(keep) == 0 {
-		start.deletedBelow = base
-	}
-	if err := l.writeStartRecord(start); err != nil {
+	if err := l.writeStartRecord(l.mu.startRecord); err != nil { // only the first roll has to write it
 		return err
 	}
 	s, err := l.createSegment(base)
@@ -275,10 +272,15 @@ func (l *Log) roll(base model.Offset, snapshot bool) error {
 		return err
 	}
 	l.setSegments(append(keep, s))
-	if old.size() == 0 {
-		return l.deleteSegments([]*segment{old})
+	if replace {
+		if err := l.deleteSegment(old); err != nil {
+			return err
+		}
 	}
 	l.o.Log.Debug("segment rolled", "dir", l.Dir(), "offset", base)
+	if base > l.End() { // or recovery would take the gap for a torn write
+		return l.updateSegmentList()
+	}
 	return nil
 }
 

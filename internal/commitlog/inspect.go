@@ -12,9 +12,7 @@ import (
 type extent struct {
 	size  int64
 	upper model.Offset
-	// joined: the next segment goes on where the last batch ends.
-	joined bool
-	then   *segment // the next one
+	then  *segment // the next one
 }
 
 func (l *Log) extentOf(v []*segment, i int) extent {
@@ -22,8 +20,7 @@ func (l *Log) extentOf(v []*segment, i int) extent {
 	if i+1 == len(v) {
 		return extent{size: tail.pos(), upper: v[i].base + model.Offset(tail.rel())}
 	}
-	next := v[i+1].base
-	return extent{tail.pos(), next, next > l.FirstDirty() && !l.isSkipped(next-1, next), v[i+1]}
+	return extent{tail.pos(), v[i+1].base, v[i+1]}
 }
 
 // inspection reads one segment from its begin to its end, in steps, and compares
@@ -54,9 +51,6 @@ func (c *inspection) step(x extent, budget int64) (read int64, d *Damage, done b
 	defer func() { c.from, c.epoch = resumeAt{w.next, w.scan.pos}, w.epoch }()
 	for read == 0 || read < budget || w.scan.pos == x.size { // the end costs nothing
 		b, pos, err := w.step()
-		if err == io.EOF && x.joined && isHole(w.next, x.upper) {
-			err = errHole
-		}
 		switch {
 		case err == io.EOF:
 			w.next = max(w.next, x.upper)

@@ -90,6 +90,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 		for _, clean := range []bool{false, true} {
 			m := newMem(t)
 			o := memOptions(m)
+			o.RecordStart = true
 			l := open(t, o)
 			for range n / 3 {
 				fill(t, l, 1, 3, 10)
@@ -97,6 +98,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 					must(t, l.Roll())
 				}
 			}
+			must(t, l.Flush(l.End()))
 			must(t, l.Close(clean))
 			v := l.Segments()[c.seg]
 			c.spoil(v.Bytes/3)(t, m, l.path(v.Base, logSuffix))

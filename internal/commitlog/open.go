@@ -65,6 +65,8 @@ type loader struct {
 	trusted     bool         // all is as the last life has closed it
 	// keepAborted: recovery lacks the start snapshot, and leaves the transaction indexes unchanged.
 	keepAborted bool
+	// inheritedGaps: recovery has accepted gaps above the recovery point because of isInherited.
+	inheritedGaps bool
 }
 
 func (ld *loader) load() error {
@@ -420,6 +422,11 @@ func (ld *loader) finish(end model.Offset) error {
 		return err
 	}
 	ld.restoreRemoteRange()
+	if ld.inheritedGaps { // before the start record, which ends isInherited
+		if err := l.updateSegmentList(); err != nil {
+			return ioError(err)
+		}
+	}
 	if err := ld.settleStartRecord(); err != nil {
 		return ioError(err)
 	}

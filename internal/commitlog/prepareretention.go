@@ -45,8 +45,9 @@ func (l *Log) PrepareRetention(now time.Time, hw model.Offset) {
 func (l *Log) RetainsBelow(off model.Offset, now time.Time) bool {
 	cfg := l.config.Load()
 	age, bytes := cfg.retentionLimits()
+	first, _ := l.OverGap(l.LogStart()) // the log start offset itself if it is remote or unreadable
 	switch {
-	case off <= l.LogStart():
+	case off <= first:
 		return false
 	case age == math.MaxInt64 && bytes == math.MaxInt64:
 		return true

@@ -204,9 +204,6 @@ func (r *reading) find() (Slice, error) {
 		if found || err != nil {
 			return sl, err
 		}
-		if err := r.checkJoined(i); err != nil {
-			return Slice{}, err
-		}
 	}
 	return Slice{First: r.from, Next: r.from}, nil
 }

@@ -22,10 +22,10 @@ import (
 //	checksum                             (truncateTorn)                    the log goes on behind it
 //	the same, with nothing intact up     -                                 damage up to the point: the log goes on
 //	to the point                                                           there, in a new segment (beginBehindDamage)
-//	records missing between two          the end of the first never        damage (checkHole)
-//	segments                             reached the disk: the later go
-//	the same, as a whole listed segment  damage (findRemovedSegments)
-//	the same, where compaction has been  nothing: it leaves such ends
+//	a gap after a segment that we have   its end never reached the disk:   nothing, unless the segment list
+//	not listed as complete               the later go (checkHole)          shows a loss (findRemovedSegments)
+//	a whole listed segment is missing    damage (findRemovedSegments)
+//	any other gap between two segments   nothing: compaction leaves such ends
 //	all that was synced is below the     as above the point: nobody misses what is damaged
 //	log start
 //	a restart point inside the segment   reading begins there instead of at the segment's base
@@ -92,12 +92,14 @@ func (ld *loader) recoverSegment(i int, from resumeAt, txns *openTxns) (model.Of
 	return res.end, err
 }
 
-// checkHole compares the begin of segment i with where the one before it ends. If
-// records between them are missing that were on the disk, they are damaged. Else
-// the end of the segment before never reached the disk, and what follows goes.
+// checkHole truncates the log before segment i if a crash has taken the records between end and that segment.
 func (ld *loader) checkHole(i int, end model.Offset) (model.Offset, error) {
 	s, before := ld.segs[i], ld.segs[i-1]
-	if s.base <= ld.o.Cleaned || !isHole(end, s.base) { // what Kafka's cleaner has left is no hole
+	if s.base <= max(end, ld.durable, ld.o.Cleaned) || ld.segmentList.showsComplete(before) {
+		return end, nil
+	}
+	if ld.isInherited() {
+		ld.inheritedGaps = true
 		return end, nil
 	}
 	if end >= ld.durable {
@@ -107,12 +109,9 @@ func (ld *loader) checkHole(i int, end model.Offset) (model.Offset, error) {
 	}
 	// The segment before lost its end after that was synced: somebody cut the file,
 	// or the disk lied. Beyond the point a crash may have taken the rest.
-	next := min(s.base, ld.durable)
-	ld.noteDamage(before, Damage{Position: before.size(), End: before.size(), After: end, Next: next, Err: errHole})
-	if next == s.base {
-		return next, nil
-	}
-	return next, ld.beginBehindDamage(i-1, next)
+	before.sizeBeforeRemoval = before.size() + 1 // at least; with it, the next Open finds the damage too
+	ld.noteDamage(before, Damage{Position: before.size(), End: before.size(), After: end, Next: ld.durable, Err: errHole})
+	return ld.durable, ld.beginBehindDamage(i-1, ld.durable)
 }
 
 // noteDamage takes up damage that no crash explains.

@@ -122,12 +122,12 @@ func (ld *loader) findRemovedStart(saved []EpochEntry, start model.Offset) {
 	from := start
 	if r := ld.mu.startRecord; ld.mu.startFile != "" {
 		from = max(r.deletedBelow, r.Permitted, ld.o.LogStart)
-	} else if ld.o.Clean && len(saved) > 0 {
+	} else if ld.o.Clean && len(saved) > 0 && start-saved[0].Start <= math.MaxInt32/2 {
+		// Before a wider gap, releases up to 0.5 deleted a follower's empty first segment.
 		from = max(saved[0].Start, ld.o.LogStart)
 	}
 	from = ld.markedBefore(min(from, start), start)
-	// A follower replaces its empty first segment if the index cannot express the first offset that compaction has left.
-	if from < start && !(ld.o.Config.Compact && start-from > math.MaxInt32/2) {
+	if from < start {
 		ld.removedFrom, ld.removedTo = from, start
 	}
 }

@@ -110,7 +110,10 @@ func newSegment(e *env, base model.Offset, created time.Time) *segment {
 
 func (s *segment) size() int64 { return int64(uint32(s.tail.Load())) }
 
-func (s *segment) setTail(rel, size int64) { s.tail.Store(uint64(placeOf(rel, size))) }
+// setTail limits rel, because a gap after the last batch can be wider than its 32 bits.
+func (s *segment) setTail(rel, size int64) {
+	s.tail.Store(uint64(placeOf(min(rel, math.MaxUint32), size)))
+}
 
 // file returns the open file with a reference that the caller releases.
 func (s *segment) file() (*handle, error) {

@@ -18,7 +18,8 @@ import (
 //
 //   - It is saved before the recovery point passes a new segment, before compaction replaces segments, and after a truncation.
 //   - Like the start record, it has a suffix that makes Apache Kafka and releases up to 0.4 remove it.
-//   - A missing or corrupt list proves nothing. FindHole covers such a log, unless it is compacted.
+//   - A gap is a loss only if the list shows it. A missing or corrupt list proves nothing, and neither do the cleanup policy
+//     and the cleaner's checkpoint: Apache Kafka forgets that a log was compacted, and its new followers never know.
 const segmentListName = "tidemark.segments" + deletedSuffix
 
 // segmentList is the state of that file.
@@ -33,7 +34,7 @@ type segmentList struct {
 // listedSegment is an entry of the list.
 type listedSegment struct {
 	base model.Offset
-	size int64 // 0 if unknown
+	size int64 // 0 if unknown or empty
 }
 
 // The file has a checksum, this byte, and the entries. Version 1 has only the checksum and the base offsets.
@@ -71,13 +72,26 @@ func (s *segmentList) has(base model.Offset) bool {
 	return slices.ContainsFunc(s.saved, func(listed listedSegment) bool { return listed.base == base })
 }
 
+// showsComplete reports whether seg has all the bytes with which it was closed. A segment that the list skips was empty,
+// or was synced for compaction.
+func (s *segmentList) showsComplete(seg *segment) bool {
+	i := slices.IndexFunc(s.saved, func(listed listedSegment) bool { return listed.base >= seg.base })
+	return i >= 0 && (s.saved[i].base > seg.base || seg.size() >= s.saved[i].size)
+}
+
+// isInherited reports whether the segments were closed by a program that keeps neither a start record nor a list. Our own
+// segments join, but an Apache Kafka follower starts each at the first offset that compaction has left.
+func (ld *loader) isInherited() bool {
+	return ld.o.RecordStart && ld.mu.startFile == "" && len(ld.segmentList.saved) == 0
+}
+
 // expectedSegments includes what was removed, so that the next Open finds it missing too.
 func (l *Log) expectedSegments() (list []listedSegment) {
 	v, group := l.segments(), l.segmentList.merging
-	for _, s := range v[:len(v)-1] {
+	for i, s := range v[:len(v)-1] {
 		size := max(s.size(), s.sizeBeforeRemoval)
 		merging := len(group) > 0 && group[0].base <= s.base && s.base <= group[len(group)-1].base
-		if size > 0 && !merging {
+		if (size > 0 || i == len(v)-2) && !merging { // showsComplete needs the newest, even if it is empty
 			list = append(list, listedSegment{s.base, size})
 		} else if size > 0 && s.base == group[0].base { // a crash leaves the original or its replacement
 			list = append(list, listedSegment{base: s.base})
@@ -87,7 +101,7 @@ func (l *Log) expectedSegments() (list []listedSegment) {
 	return list
 }
 
-// saveSegmentListLocked is called with flushMu or layoutMu held too, which keep the directory in place.
+// saveSegmentListLocked is called with flushMu, layoutMu or mu held too, which keep the directory in place.
 func (l *Log) saveSegmentListLocked() error {
 	list := &l.segmentList
 	list.changed.Store(false)
@@ -112,7 +126,7 @@ func (s *segmentList) markLost() {
 	s.changed.Store(true)
 }
 
-// updateSegmentList keeps the older list on a full disk, until the next flush or audit. The caller holds flushMu.
+// updateSegmentList keeps the older list on a full disk, until the next flush or audit. The caller holds flushMu or mu.
 func (l *Log) updateSegmentList() error {
 	if !l.segmentList.changed.Load() {
 		return nil

@@ -23,6 +23,7 @@ func TestSegmentsSpanLessThan2GiOffsets(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := memOptions(newMem(t))
+			o.RecordStart = true
 			l := open(t, o)
 			var all []byte
 			for _, at := range c.at {

@@ -27,10 +27,6 @@ func (s *segment) walk(f io.ReaderAt, from resumeAt, size int64, upper model.Off
 	return &walk{scan: newBatchScan(f, from.pos, size), base: s.base, next: max(from.at, s.base), upper: upper, epoch: model.NoLeaderEpoch}
 }
 
-// isHole tells whether records are missing between the last batch of a segment and
-// the next segment: a jump that doesn't fit into an index is none.
-func isHole(end, base model.Offset) bool { return base > end && base-end <= math.MaxInt32 }
-
 var errHole = fmt.Errorf("records are missing before the next segment: %w", ErrCorrupt)
 
 // step returns the next batch and its position; io.EOF at the end. ErrCorrupt:
@@ -38,9 +34,6 @@ var errHole = fmt.Errorf("records are missing before the next segment: %w", ErrC
 // the next call.
 func (w *walk) step() (b record.Batch, pos int64, err error) {
 	b, pos, err = w.scan.next()
-	if err == io.EOF {
-		w.bad = w.scan.pos
-	}
 	if err == io.EOF || errors.Is(err, ErrIO) {
 		return nil, 0, err
 	}

@@ -17,9 +17,6 @@ import (
 // idleChecks is how many idle replicas of a directory are checked at a time.
 const idleChecks = 32
 
-// holeChecks is how many segments of a replica are checked for a hole at a time.
-const holeChecks = 8
-
 // identityFile is never rewritten while the node runs, so its absence means that the directory was emptied.
 const identityFile = "meta.properties"
 
@@ -66,7 +63,6 @@ func (d *Dir) checkRemoved(round int) {
 		} else if itsTurn {
 			removed, _ := r.checkClosedSegments()
 			found = found || removed
-			r.checkHoles()
 			r.checkLogStart()
 			r.checkFollowers()
 			r.finishAudit()
@@ -171,19 +167,6 @@ func (r *Replica) checkClosedSegments() (found, ok bool) {
 			"belowOffset", int64(now.UpTo))
 	}
 	return found, true
-}
-
-// checkHoles passes once over the segments that were opened unread. A hole is repaired like corruption.
-func (r *Replica) checkHoles() {
-	from, to := model.Offset(r.joinedBelow.Load()), model.Offset(r.openedEnd.Load())
-	if from >= to {
-		return
-	}
-	next, found := r.P.Log().FindHole(from, to, holeChecks)
-	r.joinedBelow.Store(int64(next))
-	if found {
-		r.Suspect(r.P, next-1, partition.SuspectRead)
-	}
 }
 
 // checkLogStart has a replica repaired whose log starts beyond the permitted offset.

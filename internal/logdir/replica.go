@@ -40,8 +40,6 @@ type Replica struct {
 
 	checkpointing atomic.Bool // see checkpointDamage
 
-	// checkHoles has yet to check the offsets [joinedBelow, openedEnd).
-	joinedBelow, openedEnd atomic.Int64
 	// auditedMs and scrubbedMs are the times in Verification, or 0.
 	auditedMs, scrubbedMs atomic.Int64
 	shortfalls            atomic.Pointer[shortfalls] // nil if the last audit found none
@@ -194,7 +192,6 @@ func (d *Dir) openReplica(o partition.Options) (*Replica, error) {
 		r.fail(err)
 		return r, nil
 	}
-	r.openedEnd.Store(int64(r.P.Log().End()))
 	ds.checks.review(r, "recovery")
 	return r, nil
 }

@@ -319,7 +319,6 @@ func TestUnregisteringALostBrokerEndsTheWait(t *testing.T) {
 	wantPrinted(t, c.Node(1), "durability", "orders: partition 0 lost offsets 0 to 0 (segments-removed)")
 }
 
-// The scrub is off, because it would find the holes too, though only after a pass over the whole disk.
 func TestMiddleSegmentRemovedWhileStopped(t *testing.T) {
 	level.Integration(t)
 	c := cluster.New(t, cluster.Options{Nodes: 2, Roles: func(id int) string { return []string{"broker,controller", "broker"}[id-1] },
@@ -329,8 +328,7 @@ func TestMiddleSegmentRemovedWhileStopped(t *testing.T) {
 	victim := c.Node(2)
 	victim.Stop()
 	segment := filepath.Join(victim.Dir, "orders-0", "00000000000000000002.log")
-	list := filepath.Join(victim.Dir, "orders-0", "tidemark.segments.deleted") // Apache Kafka leaves none
-	if err := errors.Join(os.Remove(segment), os.Remove(list)); err != nil {
+	if err := os.Remove(segment); err != nil {
 		t.Fatal(err)
 	}
 	victim.Start()
