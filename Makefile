@@ -59,7 +59,7 @@ check: ## Run the Go linters and the package tests whose results are not cached
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
 	scripts/staticcheck
-	$(GO) test -short ./internal/...
+	$(GO) test ./internal/...
 
 test-race: ## Run all package tests with the race detector
 	@$(SUITES) integration race
@@ -100,7 +100,7 @@ fuzz: ## Run each fuzz target for FUZZTIME
 	@scripts/fuzz $(FUZZTIME)
 
 conformance: deps build ## Run the end-to-end and mixed-cluster tests verbosely
-	$(GO) test ./test/e2e/... ./test/mixed/... -count=1 -timeout 30m -v
+	TIDEMARK_INTEGRATION=1 $(GO) test ./test/e2e/... ./test/mixed/... -count=1 -timeout 30m -v
 
 bench: build ## Run a short benchmark
 	$(GO) run ./bench/run -systems tidemark,ceiling -rounds 3 -seconds 4 -json bin/bench.json $(BENCH)

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"tidemark/bench/proc"
+	"tidemark/test/level"
 	"tidemark/test/wait"
 )
 
@@ -107,8 +108,12 @@ func Binary(t testing.TB) string {
 			return
 		}
 		build.bin = filepath.Join(dir, "tidemark")
-		cmd := exec.Command("go", "build", "-trimpath", "-o", build.bin, "tidemark/cmd/tidemark") // shares the cache of make build
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		cmd := exec.Command("go", "build", "-o", build.bin, "tidemark/cmd/tidemark") // reuses what go test ./... has compiled
+		if !level.IsQuick() {
+			// Packages and images need the static binary of make build.
+			cmd = exec.Command("go", "build", "-trimpath", "-o", build.bin, "tidemark/cmd/tidemark")
+			cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			build.err = fmt.Errorf("go build: %w\n%s", err, out)
 		}

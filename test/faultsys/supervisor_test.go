@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"tidemark/test/level"
 )
 
 // TestMain is also the supervised process: it writes, syncs and reads a file
@@ -19,7 +21,7 @@ func TestMain(m *testing.M) {
 		worker(name)
 		return
 	}
-	os.Exit(m.Run())
+	level.Main(m)
 }
 
 func worker(name string) {

@@ -12,7 +12,7 @@
 // Each Go test runs a group of classes in one JVM, in its own network namespace, and compares the results with the list in
 // package expected. Tests for streams groups, and tests that start no node, are left out.
 //
-//	go test ./test/kafkasuite                                  # the replication classes
+//	go test ./test/kafkasuite -run .                           # the replication classes
 //	TIDEMARK_LONG=1 go test ./test/kafkasuite -timeout 2h      # all classes
 //	... -run TestQuotas -class ClientId -method Throttled      # some tests
 //	... -keep DIRECTORY                                        # keep the nodes' logs and the stack traces

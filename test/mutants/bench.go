@@ -159,7 +159,7 @@ func (b *bench) command(args ...string) *exec.Cmd {
 // test runs the tests of one package. Not compiling is an error, not a verdict.
 func (b *bench) test(pkg string) (verdict, error) {
 	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-failfast", "-timeout=" + patience.String(),
-		"-exec=prlimit --data=" + memory, "./internal/" + pkg}
+		"-exec=env TIDEMARK_INTEGRATION=1 prlimit --data=" + memory, "./internal/" + pkg}
 	if pkg == simulator {
 		args = append(args, "-run=^(TestCluster$|TestGray|TestHandovers|TestNoAction|TestPipelined|TestMinRacks)",
 			"-seeds="+strconv.Itoa(b.seeds))

@@ -3,6 +3,6 @@
 // compose.yaml, and the tables of the documents, which are compared with what
 // running nodes say.
 //
-//	go test ./test/packaging                            # compare
+//	go test ./test/packaging -run TestDocuments         # compare
 //	go test ./test/packaging -run TestDocuments -update # write the tables anew
 package packaging

@@ -47,15 +47,6 @@ const (
 
 func (s *suite) is(name string) bool { return s.name == name || strings.HasPrefix(s.name, name+"/") }
 
-// quickPackages are the packages in test/ that start neither nodes nor other projects' programs below the long level.
-// All others in test/ belong to the integration level.
-var quickPackages = []string{"test/cluster", "test/faultproxy", "test/hrtimer", "test/incidents", "test/kafkasuite/expected",
-	"test/mutants", "test/suites", "test/wait"}
-
-// quickCluster are the tests of test/e2e in the quick level: three real nodes and the franz-go client.
-var quickCluster = []string{"TestKillLeaderUnderLoad", "TestKillActiveControllerUnderLoad", "TestRollingRestart",
-	"TestGroupOffsetsSurviveTheCoordinator"}
-
 // slowestFirst orders the packages so that a run does not end with one slow suite.
 var slowestFirst = []string{"test/packaging", "internal/node", "internal/group", "internal/api/groups", "test/differential",
 	"test/kafkasuite", "test/mixed", "test/chaos", "internal/cli", "internal/broker", "internal/quorum", "internal/commitlog",
@@ -66,11 +57,10 @@ const simulator, mirrorSimulator = "internal/sim", "internal/sim/mirrors"
 // toolEnv trades memory for time in the compiler and the linters. Tests keep the default garbage collector.
 var toolEnv = []string{"GOGC=400", "GOMEMLIMIT=2GiB"}
 
-func isPackageTest(t test) bool {
-	return t.plain && (!strings.HasPrefix(t.dir, "test/") || slices.Contains(quickPackages, t.dir))
-}
+// isPackageTest selects the tests that the quick level runs in one go test command.
+func isPackageTest(t test) bool { return t.plain && !t.optIn }
 
-func isQuickCluster(t test) bool { return t.dir == "test/e2e" && slices.Contains(quickCluster, t.name) }
+func isSimulation(t test) bool { return t.dir == simulator || t.dir == mirrorSimulator }
 
 // isRaced selects the race detector's share of the integration level. The long level has the rest: the
 // expensive tests that repeat one goroutine's work on many inputs, as nearly all in commitlog do.
@@ -93,27 +83,31 @@ func (tr *tree) inPackage(dir string) []test {
 	return tr.where(func(t test) bool { return t.plain && t.dir == dir })
 }
 
+// quickIn returns the tests of an integration package that level.Main names.
+func (tr *tree) quickIn(dir string) []test {
+	return tr.where(func(t test) bool { return t.dir == dir && t.quick })
+}
+
 func plan(tr *tree) map[string][]*suite {
 	return map[string][]*suite{quick: tr.quick(), integration: tr.integration(), long: tr.long()}
 }
 
 func (tr *tree) quick() []*suite {
-	packages := tr.where(func(t test) bool { return isPackageTest(t) && t.dir != simulator && t.dir != mirrorSimulator })
+	packages := tr.where(isPackageTest)
 	return []*suite{
 		{name: "packages", tests: packages, short: true, env: toolEnv,
 			command: goTest(packages, "-short", "-exec=env -u GOGC -u GOMEMLIMIT")},
 		// With a cold cache, concurrent suites would each compile the same packages.
 		{name: "build", lane: first, env: toolEnv, command: []string{"go", "build", "./internal/..."}},
-		{name: "cluster", tests: tr.where(isQuickCluster), nodes: plainNodes},
+		{name: "cluster", tests: tr.quickIn("test/e2e"), nodes: plainNodes},
 		{name: "lint/format", lane: background, command: []string{"scripts/gofmt"}},
 		{name: "lint/tidy", lane: background, command: []string{"go", "mod", "tidy", "-diff"}},
 		{name: "lint/vet", lane: background, env: toolEnv, command: []string{"go", "vet", "./..."}},
 		{name: "lint/web", lane: background, command: []string{"scripts/web", "check"}, needs: "npm"},
 		{name: "simulator/cluster", lane: background, repeats: "fewer seeds", flags: []string{"-seeds=200"},
-			tests: slices.Concat(tr.named(simulator, "TestCluster"), tr.named(simulator, "TestQuorum"),
-				tr.named(simulator, "TestSameSeedSameTrace"))},
-		{name: "simulator/mirrors", lane: background, repeats: "fewer seeds", flags: []string{"-seeds=12"},
-			tests: tr.named(mirrorSimulator, "TestMirrors")},
+			tests: tr.quickIn(simulator)},
+		{name: "simulator/mirrors", lane: background, repeats: "fewer seeds", flags: []string{"-test.short"},
+			tests: tr.quickIn(mirrorSimulator)},
 	}
 }
 
@@ -133,7 +127,7 @@ var comparesLatencies = []string{"e2e/diagnosis", "e2e/causes"}
 func (tr *tree) integration() []*suite {
 	all := slices.Concat(
 		split(byFile, suite{nodes: plainNodes}, tr.where(func(t test) bool {
-			return t.plain && (t.integration || !isPackageTest(t)) && !isQuickCluster(t)
+			return t.plain && (t.integration || t.optIn) && !t.quick && !isSimulation(t)
 		})),
 		[]*suite{{name: "race-chaos", tests: tr.named("test/chaos", "TestChaos"), nodes: raceNodes, flags: []string{"-seed=2"},
 			repeats: "nodes with the race detector"}},
@@ -265,15 +259,19 @@ func checkPlan(tr *tree, levels map[string][]*suite) error {
 		switch {
 		case !anywhere[t.id()]:
 			errs = append(errs, fmt.Errorf("no suite runs %s; add one to test/suites/plan.go", t.id()))
+		case isPackageTest(t) && t.foreign && !t.integration && !t.long:
+			errs = append(errs, fmt.Errorf("%s needs more than Go; call level.Integration in it, or level.Main in TestMain", t.id()))
 		case t.plain && runs[t.id()] != 1:
 			errs = append(errs, fmt.Errorf("the quick and integration levels run %s %d times, want once", t.id(), runs[t.id()]))
 		case t.plain && t.long && longRuns[t.id()] != 1:
 			errs = append(errs, fmt.Errorf("the long level runs %s %d times, want once", t.id(), longRuns[t.id()]))
 		}
 	}
-	for _, name := range quickCluster {
-		if len(tr.named("test/e2e", name)) == 0 {
-			errs = append(errs, fmt.Errorf("test/suites/plan.go lists %s, which test/e2e lacks", name))
+	for dir, names := range tr.optIn {
+		for _, name := range names {
+			if len(tr.named(dir, name)) == 0 {
+				errs = append(errs, fmt.Errorf("level.Main names %s, which %s lacks", name, dir))
+			}
 		}
 	}
 	return errors.Join(errs...)

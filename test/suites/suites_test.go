@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -98,6 +99,31 @@ func TestLevelsAreFoundThroughHelpers(t *testing.T) {
 	}
 	if want := []string{"TestPlain false false", "TestSlow true false", "TestSeeds false true"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestPlainGoTestRunsTheQuickLevel(t *testing.T) {
+	root := sample(t).root
+	err := os.WriteFile(filepath.Join(root, "main_test.go"), []byte(`package b; import ("testing"; "sample/test/level")
+func TestMain(m *testing.M) { level.Main(m, "TestQuick") }
+func TestQuick(t *testing.T) { t.Log("size", level.Size(1, 9)) }
+func TestNodes(t *testing.T) { t.Error("started") }`), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		env, args string
+		want      []string
+	}{
+		{"", "./...", []string{"SKIP: TestSlow", "PASS: TestPlain", "size 1", "ok  \tsample\t"}},
+		{"1", "./...", []string{"FAIL: TestSlow", "FAIL: TestNodes", "size 9"}}, // and not the cached result
+		{"", "./... -run Slow|Nodes", []string{"FAIL: TestSlow", "FAIL: TestNodes"}},
+	} {
+		cmd := exec.Command("go", strings.Fields("test -vet=off -v "+c.args)...)
+		cmd.Dir = root
+		cmd.Env = append(cmd.Environ(), "TIDEMARK_LONG=", "TIDEMARK_INTEGRATION="+c.env)
+		out, _ := cmd.CombinedOutput()
+		contains(t, string(out), c.want...)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"go/ast"
 	"go/build"
+	"go/types"
 	"os"
 	"path"
 	"path/filepath"
@@ -18,7 +19,8 @@ import (
 type tree struct {
 	root, module string
 	tests        []test
-	concurrent   map[string]bool // packages that start goroutines or synchronize
+	concurrent   map[string]bool     // packages that start goroutines or synchronize
+	optIn        map[string][]string // packages that call level.Main, and the quick tests that they name
 }
 
 // test is a top-level test or fuzz target.
@@ -26,6 +28,8 @@ type test struct {
 	dir, file, name   string
 	plain, race       bool // the builds that include it
 	integration, long bool // it reaches level.Integration; level.Long or level.IsLong
+	optIn, quick      bool // its package calls level.Main; that call names it
+	foreign           bool // it reaches an earlier release or Apache Kafka
 	sized             bool // it reaches level.Size
 	spawns            bool // it starts goroutines of its own
 	bubble            bool // it reaches testing/synctest
@@ -52,10 +56,11 @@ func loadTree(root string) (*tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &tree{root: root, module: string(module[1]), concurrent: map[string]bool{}}
+	t := &tree{root: root, module: string(module[1]), concurrent: map[string]bool{}, optIn: optInPackages(files)}
 	refs := t.references(files)
 	integration, long := refs.users("test/level.Integration"), refs.users("test/level.Long", "test/level.IsLong")
 	sized := refs.users("test/level.Size")
+	foreign := refs.users("test/cluster.BuildRelease", "test/apachekafka.fetch")
 	spawns, bubbles := refs.users(goroutine), refs.users(bubble)
 	for _, f := range files {
 		if !f.Test {
@@ -68,13 +73,31 @@ func loadTree(root string) (*tree, error) {
 			if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv == nil && testName.MatchString(fn.Name.Name) && fn.Name.Name != "TestMain" {
 				x := test{dir: f.Dir, file: file, name: fn.Name.Name, plain: plain, race: race}
 				x.integration, x.long = integration[x.id()], long[x.id()] || long[f.Dir+".init"] || long[f.Dir+".TestMain"]
-				x.sized = sized[x.id()]
+				quick, optIn := t.optIn[f.Dir]
+				x.optIn, x.quick = optIn, slices.Contains(quick, x.name)
+				x.sized, x.foreign = sized[x.id()], foreign[x.id()]
 				x.spawns, x.bubble = spawns[x.id()], bubbles[x.id()]
 				t.tests = append(t.tests, x)
 			}
 		}
 	}
 	return t, nil
+}
+
+func optInPackages(files []*lint.File) map[string][]string {
+	packages := map[string][]string{}
+	for _, f := range filter(files, func(f *lint.File) bool { return f.Test }) {
+		for n := range ast.Preorder(f.Syntax) {
+			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "level.Main" {
+				var quick []string
+				for _, name := range call.Args[1:] {
+					quick = append(quick, strings.Trim(types.ExprString(name), `"`))
+				}
+				packages[f.Dir] = quick
+			}
+		}
+	}
+	return packages
 }
 
 func (t *tree) builds(f *lint.File, tags ...string) bool {
@@ -108,6 +131,9 @@ func (t *tree) references(files []*lint.File) references {
 	for _, f := range files {
 		if !f.Test && !strings.HasPrefix(f.Dir, "test/") && !strings.HasSuffix(f.Dir, "test") {
 			continue
+		}
+		if f.Dir == "test/level" {
+			continue // its functions call each other, which says nothing about a test
 		}
 		imports := map[string]string{}
 		for _, im := range f.Imports {

@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/partition"
 	"tidemark/internal/producer"
 	"tidemark/internal/record"
+	"tidemark/test/level"
 )
 
 var (
@@ -485,7 +486,7 @@ func newWorld(seed uint64, hits map[string]int) *world {
 	return w
 }
 
-const defaultSeeds = 120
+const quickSeeds, defaultSeeds = 12, 120
 
 // rareStates must each be reached by the default seeds.
 var rareStates = []string{
@@ -502,7 +503,7 @@ func TestMirrors(t *testing.T) {
 	hits, seeds := map[string]int{}, []uint64{*seedFlag}
 	if *seedFlag == 0 {
 		seeds = nil
-		for i := range *seedsFlag {
+		for i := range level.Size(quickSeeds, *seedsFlag) {
 			if seeds = append(seeds, i+1); i%4 == 0 {
 				seeds = append(seeds, extendedSeeds+i/4)
 			}
@@ -522,7 +523,7 @@ func TestMirrors(t *testing.T) {
 	}
 	t.Log(hits)
 	for _, state := range rareStates {
-		if *seedFlag == 0 && *seedsFlag >= defaultSeeds && hits[state] == 0 {
+		if *seedFlag == 0 && !level.IsQuick() && *seedsFlag >= defaultSeeds && hits[state] == 0 {
 			t.Errorf("no seed reached %q", state)
 		}
 	}
