@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -31,7 +30,7 @@ type options struct {
 func main() {
 	var o options
 	flag.IntVar(&o.jobs, "jobs", 0, "run this many suites concurrently (default: depends on the level and the CPU count)")
-	flag.BoolVar(&o.list, "list", false, "list the suites without running them")
+	flag.BoolVar(&o.list, "list", false, "list the suites and their latest results without running them")
 	flag.BoolVar(&o.fresh, "fresh", false, "rerun the long suites that have already passed")
 	flag.Usage = func() { fmt.Fprint(os.Stderr, usage); flag.PrintDefaults() }
 	flag.Parse()
@@ -74,8 +73,7 @@ func runLevel(ctx context.Context, root string, o options, out io.Writer) error 
 		return err
 	}
 	if o.list {
-		list(out, suites)
-		return nil
+		return list(out, suites, resultsDir(tree, o.level))
 	}
 	if o.jobs <= 0 {
 		o.jobs = min(runtime.NumCPU()+1, 6) // tests with real processes wait much of the time
@@ -86,18 +84,11 @@ func runLevel(ctx context.Context, root string, o options, out io.Writer) error 
 	return execute(ctx, tree, suites, o, out)
 }
 
-// execute runs the suites and reports on them. The long level skips those that an unfinished run has passed.
+// execute runs the suites and reports on them. The long level skips those that have passed at this commit.
 func execute(ctx context.Context, tree *tree, suites []*suite, o options, out io.Writer) error {
-	dir := filepath.Join(tree.root, ".cache", "test", o.level)
+	dir := resultsDir(tree, o.level)
 	results, err := openResults(dir)
 	if err != nil {
-		return err
-	}
-	pending := suites
-	if o.level == long && !o.fresh {
-		pending = results.unfinished(suites)
-	}
-	if err := results.forget(pending); err != nil {
 		return err
 	}
 	r, err := newRunner(tree, dir, out)
@@ -105,6 +96,13 @@ func execute(ctx context.Context, tree *tree, suites []*suite, o options, out io
 		return err
 	}
 	defer r.close()
+	pending := suites
+	if o.level == long && !o.fresh {
+		pending = results.unfinished(suites, r.commit)
+	}
+	if err := results.forget(pending); err != nil {
+		return err
+	}
 	fmt.Fprintf(out, "=== %s level at %s: %d of %d suites to run, logs in %s\n", o.level, r.commit, len(pending), len(suites), dir)
 	err = r.run(ctx, pending, o.jobs, results.record)
 	if !r.report(suites, results) {
@@ -125,7 +123,12 @@ func selectSuites(all []*suite, o options) ([]*suite, error) {
 	return filter(all, func(s *suite) bool { return slices.ContainsFunc(o.names, s.is) }), nil
 }
 
-func list(out io.Writer, suites []*suite) {
+// list prints each suite with its latest result, and the commit of that result.
+func list(out io.Writer, suites []*suite, dir string) error {
+	results, err := openResults(dir)
+	if err != nil {
+		return err
+	}
 	for _, s := range suites {
 		what := strings.Join(s.command, " ")
 		if len(s.tests) > 0 {
@@ -134,8 +137,13 @@ func list(out io.Writer, suites []*suite) {
 		if s.repeats != "" {
 			what += " (" + s.repeats + ")"
 		}
-		fmt.Fprintf(out, "%-40s %s\n", s.name, what)
+		latest := "not run"
+		if res, ok := results.latest[s.name]; ok {
+			latest = fmt.Sprint(res.Status, " at ", res.Commit)
+		}
+		fmt.Fprintf(out, "%-40s %-18s %s\n", s.name, latest, what)
 	}
+	return nil
 }
 
 func filter[T any](all []T, keep func(T) bool) []T {

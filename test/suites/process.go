@@ -15,18 +15,22 @@ import (
 	"time"
 )
 
-// runProcess runs a command to its end. An interrupt kills it and its descendants.
-func runProcess(ctx context.Context, dir string, env, command []string, out io.Writer) error {
+// runProcess runs a command to its end, and returns its CPU time with that of the children that it waited for.
+// An interrupt kills it and its descendants.
+func runProcess(ctx context.Context, dir string, env, command []string, out io.Writer) (cpu time.Duration, err error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, out, out
 	cmd.Env = append(cmd.Environ(), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not orphan the nodes before they are found
 	cmd.Cancel = func() error { return killTree(cmd.Process.Pid) }
 	cmd.WaitDelay = 10 * time.Second // a process that a test left behind may hold the pipe
-	if err := cmd.Run(); !errors.Is(err, exec.ErrWaitDelay) {
-		return err
+	if err = cmd.Run(); errors.Is(err, exec.ErrWaitDelay) {
+		err = nil
 	}
-	return nil
+	if state := cmd.ProcessState; state != nil {
+		cpu = state.UserTime() + state.SystemTime()
+	}
+	return cpu, err
 }
 
 // killTree kills a process group, and then its descendants in other groups, such as nodes.

@@ -74,9 +74,9 @@ func (r *runner) section(title string, lines []string) {
 // groupTimes adds up the suites whose names agree up to the first slash, and lists the commits that they ran at.
 func groupTimes(done []result) (lines []string) {
 	type group struct {
-		name    string
-		seconds float64
-		commits []string
+		name         string
+		seconds, cpu float64
+		commits      []string
 	}
 	var groups []*group
 	for _, res := range done {
@@ -87,12 +87,13 @@ func groupTimes(done []result) (lines []string) {
 		}
 		g := groups[i]
 		g.seconds += res.Seconds
+		g.cpu += res.CPUSeconds
 		if !slices.Contains(g.commits, res.Commit) {
 			g.commits = append(g.commits, res.Commit)
 		}
 	}
 	for _, g := range groups {
-		lines = append(lines, fmt.Sprintf("%6.1f min  %-16s %s", g.seconds/60, g.name, strings.Join(g.commits, " ")))
+		lines = append(lines, fmt.Sprintf("%6.1f min %6.1f CPU min  %-16s %s", g.seconds/60, g.cpu/60, g.name, strings.Join(g.commits, " ")))
 	}
 	return lines
 }

@@ -18,6 +18,7 @@ type result struct {
 	Status      status       `json:"status"`
 	Commit      string       `json:"commit"`
 	Seconds     float64      `json:"seconds"`
+	CPUSeconds  float64      `json:"cpuSeconds"`
 	Tests       []testResult `json:"tests,omitempty"`
 	Unexplained []string     `json:"unexplained,omitempty"`
 }
@@ -37,6 +38,10 @@ type results struct {
 	latest map[string]result
 }
 
+func resultsDir(tr *tree, level string) string {
+	return filepath.Join(tr.root, ".cache", "test", level)
+}
+
 func openResults(dir string) (*results, error) {
 	r := &results{file: filepath.Join(dir, "results.json"), latest: map[string]result{}}
 	text, err := os.ReadFile(r.file)
@@ -52,9 +57,10 @@ func openResults(dir string) (*results, error) {
 	return r, nil
 }
 
-// unfinished returns the suites that have not passed. If all have, a new run begins with all of them.
-func (r *results) unfinished(suites []*suite) []*suite {
-	if left := filter(suites, func(s *suite) bool { return r.latest[s.name].Status != passed }); len(left) > 0 {
+// unfinished returns the suites that have not passed at the commit. If all have, a new run begins with all of them.
+func (r *results) unfinished(suites []*suite, commit string) []*suite {
+	left := filter(suites, func(s *suite) bool { return r.latest[s.name].Status != passed || r.latest[s.name].Commit != commit })
+	if len(left) > 0 {
 		return left
 	}
 	return suites

@@ -108,8 +108,9 @@ func (r *runner) runSuite(ctx context.Context, s *suite) (result, string) {
 			dir = filepath.Join(dir, s.tests[0].dir)
 		}
 		began := time.Now()
-		err = runProcess(ctx, dir, env, command, events)
-		res.Seconds = time.Since(began).Seconds()
+		var cpu time.Duration
+		cpu, err = runProcess(ctx, dir, env, command, events)
+		res.Seconds, res.CPUSeconds = time.Since(began).Seconds(), cpu.Seconds()
 	}
 	problems := events.finish(s)
 	log := filepath.Join(r.logs, strings.ReplaceAll(s.name, "/", "-")+".log")
@@ -164,7 +165,7 @@ func (r *runner) build(ctx context.Context, race bool, dir, name string, goArgs 
 		once = sync.OnceValue(func() error {
 			var out strings.Builder
 			command := slices.Concat([]string{"nice", "-n", "10", "go"}, goArgs, []string{"-o", file, "./" + dir})
-			if err := runProcess(ctx, r.tree.root, slices.Concat(toolEnv, env), command, &out); err != nil {
+			if _, err := runProcess(ctx, r.tree.root, slices.Concat(toolEnv, env), command, &out); err != nil {
 				return fmt.Errorf("building %s: %w\n%s", dir, err, &out)
 			}
 			return nil

@@ -179,6 +179,21 @@ func TestLongLevelResumes(t *testing.T) {
 	}
 }
 
+func TestPassAtAnotherCommitDoesNotCount(t *testing.T) {
+	dir, suites := t.TempDir(), []*suite{{name: "a"}, {name: "b"}, {name: "c"}}
+	r, err := openResults(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	err = errors.Join(r.record(result{Suite: "a", Status: passed, Commit: "new"}),
+		r.record(result{Suite: "b", Status: passed, Commit: "old"}), list(&out, suites, dir))
+	if got := r.unfinished(suites, "new"); err != nil || !slices.Equal(got, suites[1:]) {
+		t.Errorf("%d suites are left, want b and c; %v", len(got), err)
+	}
+	contains(t, strings.Join(strings.Fields(out.String()), " "), "a ok at new b ok at old c not run")
+}
+
 // One Ctrl-C ends the running suite and its nodes, starts no other suite, and keeps the earlier results.
 func TestInterruptEndsAllSuites(t *testing.T) {
 	tr := &tree{root: t.TempDir()}
