@@ -16,10 +16,11 @@ const (
 	SecondRelease = "fbca892"
 	ThirdRelease  = "c9e85011"
 	FourthRelease = "bb85bf92"
+	FifthRelease  = "def1c0cd"
 )
 
 // Releases lists every release that users may upgrade from, oldest first.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease}
 
 // DisableShareGroups lets the releases up to c9e85011 run in a cluster that this build has formatted.
 func (c *Cluster) DisableShareGroups() {
