@@ -16,13 +16,15 @@ var (
 	punctuation = regexp.MustCompile(`[^\pL\pN_ -]`)
 )
 
-// Documents lists the Markdown files in root and below docs, relative to root.
+// Documents lists the Markdown files in root, in internal and below docs, relative to root.
 func Documents(root string) ([]string, error) {
 	tree := os.DirFS(root)
 	names, err := fs.Glob(tree, "*.md")
 	if err != nil {
 		return nil, err
 	}
+	inInternal, _ := fs.Glob(tree, "internal/*.md") // the pattern is valid
+	names = append(names, inInternal...)
 	err = fs.WalkDir(tree, "docs", func(name string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(name, ".md") {
 			names = append(names, name)

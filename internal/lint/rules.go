@@ -10,43 +10,6 @@ import (
 
 const modulePath = "tidemark"
 
-// layers gives each internal package its layer; a package that is missing here
-// is itself a violation.
-var layers = map[string]int{
-	"model": 0, "record": 0, "setting": 0, "invariants": 0, "beat": 0, "coreio": 0, "legible": 0,
-	"pattern": 0, "budget": 2, "budget/fair": 0, "mask": 1, "feature": 1, "effect": 1,
-	"acl": 1, "replica": 1, "producer": 1, "group": 1, "txn": 1, "metadata": 1, "controller": 1, "explain": 1, "quota": 1,
-	"diagnosis/forecast": 1, "diagnosis/incident": 1,
-	"placement":        1,
-	"share/sharestate": 1, "share/shareconfig": 1, "share/sharecoord": 3, "api/sharestate": 4,
-	"mirror": 1, "mirror/mirrorfetch": 3,
-	"objstore": 2, "tier": 1, "tier/layout": 2, "tier/remotelog": 3,
-	"trustedtime": 1, "clockwatch": 3,
-	"recovery": 1, "handover": 1, "health": 1, "pipeline": 1,
-	"diagnosis/replicastate": 1, "diagnosis/report": 1,
-	"vfs": 2, "commitlog": 2, "lostfound": 2, "wire": 2, "peer": 2, "latency": 2, "pause": 2, "diagnosis/patience": 2,
-	"serde": 2, "backoff": 2, "peer/pool": 2,
-	"purgatory": 3, "session": 3, "partition": 3, "fetcher": 3, "quorum": 3, "active": 3, "txn/txncoord": 3,
-	"observer": 3, "corehost": 3, "coordinator": 3, "throttle": 3,
-	"diagnosis/readers": 3, "logdir": 3, "stray": 3, "broker": 3, "journal": 3,
-	"api": 4, "auth": 4, "auth/jaas": 4,
-	"auth/bearer": 4, "auth/sasl": 4, "auth/keystore": 4, "auth/dn": 4, "auth/transport": 4, "auth/authority": 4,
-	"server": 4, "admin": 4, "status": 4, "diagnosis/bundle": 4, "preflight": 4,
-	"api/data": 4, "api/groups": 4, "api/cluster": 4, "api/configs": 4, "api/topics": 4, "api/nodes": 4, "api/security": 4,
-	"api/authentication": 4,
-	"api/apitest":        4, "api/txn": 4,
-	"config": 5, "node": 5, "cli": 5, "ops": 5, "console": 5,
-	"backup":               5,
-	"mirror/metasync":      5,
-	"mirror/switchover":    5,
-	"tier/inventory":       3,
-	"audit":                3,
-	"diagnosis/requestlog": 3, "diagnosis/probe": 3, "diagnosis/history": 3, "diagnosis/metrics": 4,
-	"share": 1, "share/sharefetch": 3, "api/share": 4,
-	"lint": 6, "sim": 6,
-	"diagnosis/clientrates": 3, "diagnosis/denials": 3, "diagnosis/sharefaults": 2, "diagnosis/dialcheck": 3,
-}
-
 // rooms are packages whose sub-packages have a layer and edges of their own.
 var rooms = []string{"api", "auth", "budget", "diagnosis", "tier", "mirror", "share", "txn"}
 
@@ -132,7 +95,7 @@ func checkLayers(f *File) []Violation {
 	fl, known := layers[from]
 	if !known {
 		return []Violation{{"layers", f.Path,
-			fmt.Sprintf("package %s has no layer; add it to internal/lint and docs/internals/architecture.md", from)}}
+			fmt.Sprintf("package %s has no layer; add it to internal/lint/packages.go", from)}}
 	}
 	var out []Violation
 	for _, im := range f.Imports {

@@ -93,7 +93,8 @@ func groupTimes(done []result) (lines []string) {
 		}
 	}
 	for _, g := range groups {
-		lines = append(lines, fmt.Sprintf("%6.1f min %6.1f CPU min  %-16s %s", g.seconds/60, g.cpu/60, g.name, strings.Join(g.commits, " ")))
+		lines = append(lines,
+			fmt.Sprintf("%6.1f min %6.1f CPU min  %-16s %s", g.seconds/60, g.cpu/60, g.name, strings.Join(g.commits, " ")))
 	}
 	return lines
 }
