@@ -154,7 +154,7 @@ func (l *Log) write(cfg *Config, r *run) error {
 	if cfg.FlushMessages != 1 { // else a sync follows anyway
 		Backlog{l, s}.tellOwner()
 	}
-	return nil
+	return s.spillIndex()
 }
 
 // writeAt writes behind all that readers see.
@@ -207,8 +207,8 @@ func (l *Log) maybeRoll(cfg *Config, r *run, snapshot bool) (bool, error) {
 	if size > 0 {
 		x := s.mem.Load()
 		full = size+int64(len(r.p)) > cfg.SegmentBytes ||
-			x.places.n.Load() >= int64(cfg.IndexMaxBytes/indexEntrySize) ||
-			x.stamps.n.Load() >= int64(cfg.IndexMaxBytes/timeEntrySize)-1 ||
+			x.placeCount() >= cfg.IndexMaxBytes/indexEntrySize ||
+			x.stampCount() >= cfg.IndexMaxBytes/timeEntrySize-1 ||
 			l.tooOld(cfg, s, r.maxTimestamp)
 	}
 	if !full && span <= math.MaxInt32 {

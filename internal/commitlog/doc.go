@@ -60,9 +60,9 @@
 //	before-repair-END/        the segments that a repair has truncated, until they are refetched (prerepair.go)
 //	*.deleted *.cleaned *.swap *.tmp   on their way; finished or removed by Open
 //
-// The indexes of the segment being written are on the heap and reach their
-// files when it is closed, by a roll or a clean shutdown, and as far as a
-// restart point needs them (restartpoint.go). Apache Kafka wants to see an offset
+// The newest index entries of the segment being written are on the heap. They reach
+// the files in groups (activeindex.go), and are synced when it is closed or gets a
+// restart point (restartpoint.go). Apache Kafka wants to see an offset
 // index, so there is one from the begin, empty. Those of closed segments are
 // searched in the file, not loaded. No entry is believed that doesn't lead to its
 // batch, and a scrub builds an index that is wrong again.

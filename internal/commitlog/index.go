@@ -3,11 +3,8 @@ package commitlog
 import (
 	"encoding/binary"
 	"fmt"
-	"sort"
-	"sync"
+	"math/bits"
 	"sync/atomic"
-
-	"tidemark/internal/vfs"
 )
 
 // Sizes of the entries of the index files, in bytes.
@@ -40,11 +37,18 @@ type grown[T any] struct {
 	p atomic.Pointer[[]T]
 }
 
+// init fills a list that has no readers yet with a copy of v.
+func (g *grown[T]) init(v []T) {
+	own := append([]T(nil), v...)
+	g.p.Store(&own)
+	g.n.Store(int64(len(v)))
+}
+
 func (g *grown[T]) add(v T) {
 	n := int(g.n.Load())
 	p := g.p.Load()
 	if p == nil || n == len(*p) {
-		bigger := make([]T, max(16, 2*n))
+		bigger := make([]T, max(16, 1<<bits.Len(uint(n))))
 		if p != nil {
 			copy(bigger, *p)
 		}
@@ -62,14 +66,6 @@ func (g *grown[T]) view() []T {
 		return nil
 	}
 	return (*p)[:n]
-}
-
-// memIndex is the index of a segment that is being written, or whose index
-// files haven't been written yet.
-type memIndex struct {
-	places grown[place]
-	stamps grown[stamp]
-	since  int64 // bytes appended since the last entry; owned by the writer
 }
 
 func encodePlaces(v []place) []byte {
@@ -145,52 +141,6 @@ func leadingStamps(p []byte) []stamp {
 		out = append(out, e)
 	}
 	return out
-}
-
-// indexBlock is what one search of a closed index reads at once, in bytes.
-const indexBlock = 4096
-
-var indexBlocks = sync.Pool{New: func() any { return new([indexBlock]byte) }}
-
-// searchFile finds the last entry of a closed index for which before is true;
-// entries are sorted so that before is true for a prefix of them. It reads the
-// first entry of O(log n) blocks and then one block: the file isn't loaded.
-func searchFile(fsys vfs.FS, name string, before func(place) bool) (place, error) {
-	f, err := fsys.Open(name)
-	if err != nil {
-		return 0, ioError(err)
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return 0, ioError(err)
-	}
-	buf := indexBlocks.Get().(*[indexBlock]byte)
-	defer indexBlocks.Put(buf)
-	var failed error
-	read := func(p []byte, off int64) {
-		if _, err := f.ReadAt(p, off); err != nil && failed == nil {
-			failed = ioError(err)
-		}
-	}
-	entries := size / indexEntrySize
-	blocks := int((entries*indexEntrySize + indexBlock - 1) / indexBlock)
-	b := sort.Search(blocks, func(i int) bool {
-		read(buf[:indexEntrySize], int64(i)*indexBlock)
-		return !before(place(binary.BigEndian.Uint64(buf[:])))
-	}) - 1
-	if b < 0 || failed != nil {
-		return 0, failed
-	}
-	n := min(indexBlock, entries*indexEntrySize-int64(b)*indexBlock)
-	read(buf[:n], int64(b)*indexBlock)
-	i := sort.Search(int(n/indexEntrySize), func(i int) bool {
-		return !before(place(binary.BigEndian.Uint64(buf[i*indexEntrySize:])))
-	}) - 1
-	if i < 0 || failed != nil {
-		return 0, failed
-	}
-	return place(binary.BigEndian.Uint64(buf[i*indexEntrySize:])), nil
 }
 
 // hints remembers positions of batch boundaries by offset, so that a reader at

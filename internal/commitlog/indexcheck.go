@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"tidemark/internal/record"
-	"tidemark/internal/vfs"
 )
 
 // sparseIndex is how many index intervals may pass without an entry, before the
@@ -31,26 +30,11 @@ type indexCheck struct {
 
 func newIndexCheck(s *segment) indexCheck {
 	c := indexCheck{s: s, mem: s.mem.Load(), maxTS: -1, last: stamp{ts: -1}}
-	if c.mem != nil {
-		c.stamps, c.places = c.mem.stamps.view(), c.mem.places.view()
-	} else {
-		c.load()
-	}
+	c.places, c.stamps, c.bad = s.wholeIndex(c.mem)
 	if n := len(c.stamps); n > 0 {
 		c.last = c.stamps[n-1]
 	}
 	return c
-}
-
-func (c *indexCheck) load() {
-	c.s.env.dirMu.RLock()
-	c.places, c.bad = readPlaces(c.s.env.fs, c.s.env.path(c.s.base, indexSuffix), c.s.size())
-	p, err := vfs.ReadFile(c.s.env.fs, c.s.env.path(c.s.base, timeSuffix))
-	c.s.env.dirMu.RUnlock()
-	if err == nil {
-		c.stamps, err = parseStamps(p)
-	}
-	c.wrong(err)
 }
 
 func (c *indexCheck) wrong(err error) {

@@ -254,7 +254,11 @@ func (l *Log) Segments() []SegmentStat {
 
 // SizeBetween estimates the bytes between two offsets, within an index
 // interval at each end. Offsets outside the log are taken to its ends.
-func (l *Log) SizeBetween(from, to model.Offset) (n int64) {
+func (l *Log) SizeBetween(from, to model.Offset) int64 {
+	return l.sizeBetween(from, to, (*segment).estimate)
+}
+
+func (l *Log) sizeBetween(from, to model.Offset, position func(*segment, model.Offset) int64) (n int64) {
 	v := l.segments()
 	for i, s := range v {
 		if s.base >= to || l.upperOf(v, i, to) <= from {
@@ -262,10 +266,10 @@ func (l *Log) SizeBetween(from, to model.Offset) (n int64) {
 		}
 		lo, hi := int64(0), s.size()
 		if from > s.base {
-			lo = s.estimate(from)
+			lo = position(s, from)
 		}
 		if to < l.upperOf(v, i, l.End()) {
-			hi = s.estimate(to)
+			hi = position(s, to)
 		}
 		n += max(hi-lo, 0)
 	}

@@ -249,7 +249,11 @@ func (ld *loader) loadSegments() (model.Offset, error) {
 		}
 		first = n - 1
 	}
-	return ld.recover(first)
+	end, err := ld.recover(first)
+	if err != nil {
+		return 0, err
+	}
+	return end, ld.segs[len(ld.segs)-1].spillIndex()
 }
 
 // dropOrphans removes index files whose log is gone.
@@ -315,29 +319,9 @@ func (ld *loader) trustLast() (model.Offset, error) {
 		s.mem.Store(&memIndex{})
 		return s.base, nil
 	}
-	places, err := readPlaces(ld.fs, ld.path(s.base, indexSuffix), s.size())
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("%s has no index: %w", s, ErrCorrupt)
-	}
-	if err != nil {
+	if err := ld.loadIndexTail(s); err != nil {
 		return 0, err
 	}
-	stamps, err := s.stamps()
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("%s has no time index: %w", s, ErrCorrupt)
-	}
-	if err != nil {
-		return 0, err
-	}
-	x := &memIndex{}
-	for _, p := range places {
-		x.places.add(p)
-	}
-	for _, t := range stamps {
-		x.addStamp(t)
-	}
-	s.mem.Store(x)
-	s.savedPlaces, s.savedStamps = len(places), len(stamps)
 	// No file holds the log end. The headers behind the last entry give it, and show
 	// that the segment ends with a whole batch.
 	h, err := s.file()
@@ -360,14 +344,6 @@ func (ld *loader) trustLast() (model.Offset, error) {
 func (ld *loader) isEmpty(s *segment, suffix string) bool {
 	size, there := ld.files.of(s.base, suffix)
 	return there && size == 0
-}
-
-func readPlaces(fsys vfs.FS, name string, size int64) ([]place, error) {
-	p, err := vfs.ReadFile(fsys, name)
-	if err != nil {
-		return nil, ioError(err)
-	}
-	return parsePlaces(p, size)
 }
 
 // finish publishes the log: [LogStart, end), epochs and snapshots in range.

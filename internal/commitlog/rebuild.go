@@ -38,13 +38,16 @@ func (l *Log) rebuildWrong(c *inspection, x extent) error {
 
 // rebuildForTruncation is for a truncation, which holds the log's lock and can't wait for a scrub.
 func (l *Log) rebuildForTruncation(s *segment, x extent, why error) error {
-	if _, err := l.inspect(s, x); err != nil {
-		return err
+	found, err := l.inspect(s, x)
+	switch {
+	case err != nil:
+	case s.mem.Load() == nil:
+		err = l.rebuildIndex(s, x, why)
+	case found.index.bad != nil:
+		err = l.rebuildActiveIndexLocked(s, why)
 	}
-	if s.mem.Load() == nil {
-		if err := l.rebuildIndex(s, x, why); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	c, err := l.scanAborts(s, x)
 	if err != nil {
@@ -116,14 +119,17 @@ func (l *Log) rebuildIndex(s *segment, x extent, why error) error {
 	return nil
 }
 
-// rebuildHeapIndex replaces the index of the active segment, which a restart took from
-// the files of a restart point, and these files.
+// rebuildHeapIndex replaces the index of the active segment, on the heap and in the files.
 func (l *Log) rebuildHeapIndex(s *segment, _ extent, why error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.writable(); err != nil || l.active() != s {
 		return err
 	}
+	return l.rebuildActiveIndexLocked(s, why)
+}
+
+func (l *Log) rebuildActiveIndexLocked(s *segment, why error) error {
 	// Appends have gone on since the scrub, so the extent that it knew is too short.
 	v := l.segments()
 	t, err := l.reindex(s, l.extentOf(v, len(v)-1))
@@ -143,6 +149,7 @@ func (l *Log) rebuildHeapIndex(s *segment, _ extent, why error) error {
 	}
 	s.maxSeen = t.maxSeen
 	s.mem.Store(x)
+	s.evictSaved()
 	s.sampled.Store(nil)
 	l.rebuilt(segmentFile(s.base, indexSuffix), why)
 	return nil

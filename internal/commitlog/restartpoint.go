@@ -104,10 +104,12 @@ func (r *restartPointWriter) begin() error {
 	l.mu.flushCap = r.at
 	r.dirty, l.mu.dirDirty = l.mu.dirDirty, false
 	s.restoreLostStamp()
-	v := s.mem.Load().stamps.view()
+	x := s.mem.Load()
+	v := x.stamps.view()
 	rel := int64(r.at - s.base)
 	n := sort.Search(len(v), func(i int) bool { return v[i].rel >= rel })
-	return l.fail(s.saveStamps(v[:max(n, s.savedStamps)]))
+	defer s.indexVersion.Add(1)
+	return l.fail(s.saveStamps(l.fs, x.evictedStamps+n))
 }
 
 // save writes the offset index, whose stamps are durable by now, and the
@@ -126,9 +128,10 @@ func (r *restartPointWriter) save() error {
 		v := x.places.view()
 		rel := int64(r.at - r.s.base)
 		n := sort.Search(len(v), func(i int) bool { return v[i].rel() >= rel })
-		if err := r.s.savePlaces(v[:max(n, r.s.savedPlaces)]); err != nil {
+		if err := r.s.savePlaces(l.fs, x.evictedPlaces+n); err != nil {
 			return err
 		}
+		r.s.indexVersion.Add(1)
 	}
 	r.saved = true
 	return nil
@@ -268,8 +271,7 @@ func (ld *loader) loadUpTo(s *segment, at model.Offset) (resumeAt, error) {
 		return resumeAt{}, err
 	}
 	size := s.size()
-	s.mem.Store(x)
-	s.savedPlaces, s.savedStamps = len(x.places.view()), len(x.stamps.view())
+	s.useSavedIndex(x)
 	pos, err := s.walkTo(h.f, at)
 	if err == nil {
 		err = s.checkActiveStamps()
@@ -299,7 +301,6 @@ func (ld *loader) indexBelow(s *segment, at model.Offset) (*memIndex, error) {
 		return nil, err
 	}
 	rel := int64(at - s.base)
-	x := &memIndex{}
 	p := leadingPlaces(places, s.size())
 	n := sort.Search(len(p), func(i int) bool { return p[i].rel() >= rel })
 	t := leadingStamps(stamps)
@@ -309,13 +310,7 @@ func (ld *loader) indexBelow(s *segment, at model.Offset) (*memIndex, error) {
 	if (n == len(p) && n*indexEntrySize < len(places)) || (m == len(t) && m*timeEntrySize < len(stamps)) {
 		return nil, errMisplaced
 	}
-	for _, e := range p[:n] {
-		x.places.add(e)
-	}
-	for _, e := range t[:m] {
-		x.addStamp(e)
-	}
-	return x, nil
+	return newMemIndex(p[:n], 0, t[:m], 0), nil
 }
 
 // walkTo reads the headers between the last index entry and at, and returns

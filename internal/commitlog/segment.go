@@ -50,7 +50,7 @@ type segment struct {
 	// bytes (lower half), so that readers see a pair that belongs together. The
 	// offset is only kept while the segment is active.
 	tail atomic.Uint64
-	// mem is the index while the files don't hold it; nil when they do.
+	// mem is the end of the index while the files don't hold all of it; nil when they do.
 	mem atomic.Pointer[memIndex]
 	// largest is the last stamp of a segment; nil if it must be read from disk.
 	largest atomic.Pointer[stamp]
@@ -87,7 +87,7 @@ type segment struct {
 	appended  bool  // to, since the log was opened
 	allocated int64 // bytes reserved ahead
 	maxSeen   stamp // largest timestamp so far; ts -1 if none; valid while active
-	// savedPlaces and savedStamps are how many entries of mem, the first ones, are
+	// savedPlaces and savedStamps are how many entries, including the evicted ones, are
 	// in the index files. Guarded by Log.mu.
 	savedPlaces, savedStamps int
 	restartPoint             model.Offset // the last restart point, base if none; guarded by Log.mu
@@ -233,34 +233,8 @@ func (s *segment) doubt(why error) {
 	}
 }
 
-// searchIndex returns the last index entry that satisfies before, zero if none does.
-func (s *segment) searchIndex(before func(place) bool) (place, error) {
-	x := s.mem.Load()
-	if x == nil {
-		s.env.dirMu.RLock()
-		defer s.env.dirMu.RUnlock()
-		return searchFile(s.env.fs, s.env.path(s.base, indexSuffix), before)
-	}
-	v := x.places.view()
-	lo, hi := 0, len(v)
-	for lo < hi {
-		if mid := (lo + hi) / 2; before(v[mid]) {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	if lo == 0 {
-		return 0, nil
-	}
-	return v[lo-1], nil
-}
-
-// stamps returns the time index.
-func (s *segment) stamps() ([]stamp, error) {
-	if x := s.mem.Load(); x != nil {
-		return x.stamps.view(), nil
-	}
+// readStamps returns the time index of a closed segment.
+func (s *segment) readStamps() ([]stamp, error) {
 	p, err := s.env.readFile(s.base, timeSuffix)
 	if err != nil {
 		return nil, ioError(err)
@@ -275,7 +249,7 @@ func (s *segment) largestStamp() (stamp, bool, error) {
 		return *p, p.ts >= 0, nil
 	}
 	closed := s.mem.Load() == nil
-	v, err := s.stamps()
+	v, err := s.stampsAround(math.MaxInt64)
 	last := stamp{ts: -1}
 	if len(v) > 0 {
 		last = v[len(v)-1]
@@ -306,76 +280,16 @@ func (s *segment) seal() error {
 		return nil
 	}
 	s.restoreLostStamp()
-	x := s.mem.Load()
-	x.addStamp(s.maxSeen)
-	if err := s.writeIndexes(x); err != nil {
+	s.mem.Load().addStamp(s.maxSeen)
+	if err := s.writeIndexes(s.env.fs); err != nil {
 		return err
 	}
+	s.indexVersion.Add(1)
 	if last := s.maxSeen; s.sampled.Load() == nil { // otherwise largestStamp checks it
 		s.largest.Store(&last)
 	}
 	s.mem.Store(nil)
 	return s.trimAllocation()
-}
-
-func (s *segment) writeIndexes(x *memIndex) error {
-	if err := s.saveStamps(x.stamps.view()); err != nil {
-		return err
-	}
-	return s.savePlaces(x.places.view())
-}
-
-// savePlaces brings the offset index up to the given entries of the heap.
-func (s *segment) savePlaces(v []place) error {
-	err := s.extendIndex(indexSuffix, int64(s.savedPlaces)*indexEntrySize, func(all bool) []byte {
-		if all {
-			return encodePlaces(v)
-		}
-		return encodePlaces(v[s.savedPlaces:])
-	})
-	if err == nil {
-		s.savedPlaces = len(v)
-	}
-	return err
-}
-
-// saveStamps does the same for the time index.
-func (s *segment) saveStamps(v []stamp) error {
-	err := s.extendIndex(timeSuffix, int64(s.savedStamps)*timeEntrySize, func(all bool) []byte {
-		if all {
-			return encodeStamps(v)
-		}
-		return encodeStamps(v[s.savedStamps:])
-	})
-	if err == nil {
-		s.savedStamps = len(v)
-	}
-	return err
-}
-
-// extendIndex appends to an index file of which the first size bytes are known
-// to be right: they may be what a restart point relies on, and are not touched.
-// A file that somebody has removed is written again.
-func (s *segment) extendIndex(suffix string, size int64, entries func(all bool) []byte) error {
-	defer s.indexVersion.Add(1)
-	name := s.env.path(s.base, suffix)
-	if size == 0 {
-		return writePlain(s.env.fs, name, entries(true))
-	}
-	f, err := s.env.fs.Open(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return writePlain(s.env.fs, name, entries(true))
-	}
-	if err != nil {
-		return ioError(err)
-	}
-	if p := entries(false); len(p) > 0 {
-		_, err = f.WriteAt(p, size)
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	return ioError(err)
 }
 
 func writePlain(fsys vfs.FS, name string, p []byte) error {

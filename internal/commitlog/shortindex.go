@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 
 	"tidemark/internal/model"
 )
@@ -60,12 +59,20 @@ func (s *segment) checkActiveStamps() error {
 	if last.rel >= end.rel() {
 		return nil
 	}
-	places = places[sort.Search(len(places), func(i int) bool { return places[i].rel() > last.rel }):]
-	if end.pos()-places[0].pos() <= stampCheckBytes {
+	first, err := s.searchIndex(func(p place) bool { return p.rel() <= last.rel })
+	if err != nil {
+		return err
+	}
+	span := end.pos() - first.pos()
+	if span <= stampCheckBytes {
 		return s.checkNoLaterStamp(last, end.pos())
 	}
-	for i := 1; i < len(places); i += 1 + len(places)/stampCheckSamples {
-		if err := s.checkNoLaterStamp(stamp{last.ts, places[i-1].rel()}, places[i].pos()); err != nil {
+	for i := range int64(stampCheckSamples) {
+		sample, err := s.searchIndex(func(p place) bool { return p.pos() <= first.pos()+span*i/stampCheckSamples })
+		if err == nil {
+			err = s.checkNoLaterStamp(stamp{last.ts, sample.rel()}, sample.pos()+scanBlock)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -119,13 +126,12 @@ func (s *segment) restoreLostStamp() {
 		return
 	}
 	old := s.mem.Load()
-	x := &memIndex{since: old.since}
-	for _, p := range old.places.view() {
-		x.places.add(p)
+	places, stamps, err := s.wholeIndex(old)
+	if err != nil {
+		return
 	}
-	for _, t := range old.stamps.view()[:s.savedStamps] {
-		x.addStamp(t)
-	}
+	x := newMemIndex(places, 0, stamps[:s.savedStamps], 0)
+	x.since = old.since
 	largest, err := s.scanStamps(x)
 	if err != nil {
 		return
@@ -135,6 +141,7 @@ func (s *segment) restoreLostStamp() {
 	}
 	s.maxSeen = largest
 	s.mem.Store(x)
+	s.evictSaved()
 	s.sampled.Store(nil)
 }
 

@@ -81,7 +81,7 @@ func (s *segment) beforeTimestamp(ts int64, active bool) (from model.Offset, ski
 	if st, _, err := s.largestStamp(); err != nil || (!active && s.mem.Load() == nil && st.ts < ts) {
 		return 0, err == nil, err
 	}
-	stamps, err := s.stamps()
+	stamps, err := s.stampsAround(ts)
 	if err == nil {
 		n := sort.Search(len(stamps), func(i int) bool { return stamps[i].ts > ts })
 		if n == 0 {

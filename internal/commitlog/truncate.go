@@ -276,10 +276,11 @@ func (l *Log) shortened(s *segment, cut cutPoint) (*segment, error) {
 	r.mem.Store(x)
 	r.aborted.Store(s.aborted.Load())
 	r.sum.Store(s.sum.Load())
-	r.savedPlaces, r.savedStamps = len(x.places.view()), len(x.stamps.view())
+	r.savedPlaces, r.savedStamps = x.placeCount(), x.stampCount()
 	if s.mem.Load() != nil {
 		r.savedPlaces, r.savedStamps = min(r.savedPlaces, s.savedPlaces), min(r.savedStamps, s.savedStamps)
 	}
+	r.evictSaved()
 	r.setTail(int64(cut.next-s.base), cut.pos)
 	r.keepDamage(s, cut.next)
 	r.keepSampled(s)
@@ -319,7 +320,7 @@ func (s *segment) truncateIndex(suffix string, size int64) error {
 	if err := truncateFileTo(s.env.fs, name, size, false); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return nil // somebody has removed it; extendIndex writes all of it
+	return nil // somebody has removed it; see extendIndex
 }
 
 // emptyIndex takes all entries out of an index file of the segment that is being
@@ -335,18 +336,14 @@ func (s *segment) emptyIndex(suffix string) error {
 
 // heapIndex returns the index entries of s for batches below pos.
 func (l *Log) heapIndex(s *segment, pos int64) (*memIndex, error) {
-	// A cut into an older segment makes it the active one again: its index comes back
-	// from the files.
-	var places []place
-	if x := s.mem.Load(); x != nil {
-		places = x.places.view()
-	} else {
-		var err error
-		if places, err = readPlaces(l.fs, l.path(s.base, indexSuffix), s.size()); err != nil {
-			return nil, err
+	x := s.mem.Load()
+	if x != nil {
+		if rest, ok := x.below(pos); ok {
+			return rest, nil
 		}
 	}
-	stamps, err := s.stamps()
+	// The cut lies among the evicted entries, or makes an older segment the active one again.
+	places, stamps, err := s.wholeIndex(x)
 	if err != nil {
 		return nil, err
 	}
@@ -359,23 +356,7 @@ func (l *Log) heapIndex(s *segment, pos int64) (*memIndex, error) {
 			return nil, fmt.Errorf("time index of %s is incomplete: %w", s, errMisplaced)
 		}
 	}
-	x := &memIndex{}
-	for _, p := range places {
-		if p.pos() < pos {
-			x.places.add(p)
-		}
-	}
-	last := int64(-1)
-	if n := len(x.places.view()); n > 0 {
-		last = x.places.view()[n-1].rel()
-	}
-	// A stamp covers all up to its batch. One behind the last place left may speak of a
-	// batch that goes; rescanTail finds what is right for the rest.
-	for _, t := range stamps {
-		if t.rel <= last {
-			x.addStamp(t)
-		}
-	}
+	x, _ = newMemIndex(places, 0, stamps, 0).below(pos)
 	return x, nil
 }
 

@@ -205,7 +205,7 @@ func (p *Partition) Measure(m *Measures, lateTxn time.Duration) {
 	for i := range m.Followers { // outside mu: it searches the index
 		switch f := &m.Followers[i]; {
 		case f.Records > 0:
-			f.Bytes = p.log.SizeBetween(model.Offset(f.Bytes), m.LogEnd)
+			f.Bytes = p.log.LagBytes(model.Offset(f.Bytes), m.LogEnd)
 		case f.Records == 0:
 			f.Bytes, f.Behind = 0, 0
 		}

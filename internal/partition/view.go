@@ -66,7 +66,7 @@ func (p *Partition) State() StateView {
 		f.Condition = replicastate.Judge(&f.FollowerFacts)
 		f.LagRecords, f.LagBytes = -1, -1
 		if f.LEO != model.NoOffset {
-			f.LagRecords, f.LagBytes = int64(v.LogEnd-f.LEO), p.log.SizeBetween(f.LEO, v.LogEnd)
+			f.LagRecords, f.LagBytes = int64(v.LogEnd-f.LEO), p.log.LagBytes(f.LEO, v.LogEnd)
 		}
 	}
 	return v
