@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -33,12 +34,13 @@ type epochCache struct {
 
 func (c *epochCache) entries() []EpochEntry {
 	if p := c.list.Load(); p != nil {
-		return *p
+		return slices.Clip(*p) // the spare capacity belongs to assign
 	}
 	return nil
 }
 
 func (c *epochCache) set(e []EpochEntry) {
+	e = slices.Clip(e)
 	c.list.Store(&e)
 	c.dirty = true
 }
@@ -65,7 +67,11 @@ func (c *epochCache) assign(epoch model.LeaderEpoch, start model.Offset) {
 	for n > 0 && (old[n-1].Epoch > epoch || old[n-1].Start >= start) {
 		n--
 	}
-	if n == len(old) && n > 0 && old[n-1].Epoch == epoch {
+	if n == len(old) && n > 0 {
+		if old[n-1].Epoch < epoch { // in place, beyond what readers see
+			c.list.Store(new(append(*c.list.Load(), EpochEntry{epoch, start})))
+			c.dirty = true
+		}
 		return
 	}
 	keep := append(make([]EpochEntry, 0, n+1), old[:n]...)
@@ -115,10 +121,7 @@ func (c *epochCache) endOffsetFor(want model.LeaderEpoch, logEnd model.Offset) (
 	if want == e[len(e)-1].Epoch {
 		return want, logEnd
 	}
-	next := 0 // the first epoch above the requested one
-	for e[next].Epoch <= want {
-		next++
-	}
+	next := sort.Search(len(e), func(i int) bool { return e[i].Epoch > want })
 	if next == 0 {
 		return want, e[0].Start
 	}
@@ -129,10 +132,8 @@ func (c *epochCache) endOffsetFor(want model.LeaderEpoch, logEnd model.Offset) (
 func (c *epochCache) at(off model.Offset) model.LeaderEpoch { return epochAt(c.entries(), off) }
 
 func epochAt(e []EpochEntry, off model.Offset) model.LeaderEpoch {
-	for i := len(e) - 1; i >= 0; i-- {
-		if e[i].Start <= off {
-			return e[i].Epoch
-		}
+	if n := sort.Search(len(e), func(i int) bool { return e[i].Start > off }); n > 0 {
+		return e[n-1].Epoch
 	}
 	return model.NoLeaderEpoch
 }
