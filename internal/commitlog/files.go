@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -58,8 +59,8 @@ func NewFiles(max int) *Files { return &Files{max: max1(max)} }
 func max1(n int) int { return max(n, 1) }
 
 // SharedFiles is how many segment files the logs of a process hold open together, if
-// it may have so many descriptors: a quarter, at most 4096.
-func SharedFiles(nofile uint64) int { return int(min(nofile/4, 4096)) }
+// it may have so many descriptors: a quarter of a low limit, and about a tenth of a high one.
+func SharedFiles(nofile uint64) int { return int(min(nofile/4, 4096+nofile/10, math.MaxInt32)) }
 
 var sharedFiles = sync.OnceValue(func() *Files {
 	var lim unix.Rlimit

@@ -229,3 +229,28 @@ func TestMetaPropertiesOfZooKeeperMode(t *testing.T) {
 		wantErr(t, err, ErrCorrupt)
 	}
 }
+
+func TestOpenSegmentsFollowTheDescriptorLimit(t *testing.T) {
+	opens := 0
+	o := memOptions(vfs.NewFaulty(newMem(t), func(op vfs.Op) error {
+		if op.Kind == vfs.OpOpen {
+			opens++
+		}
+		return nil
+	}))
+	l := open(t, o)
+	l.files = NewFiles(SharedFiles(65536))
+	active := make([]*segment, 10_000)
+	for i := range active {
+		active[i] = newSegment(&l.env, 0, l.now())
+	}
+	opens = 0
+	for _, s := range append(active, active...) {
+		h, err := s.file()
+		must(t, err)
+		h.release()
+	}
+	if opens != len(active) {
+		t.Errorf("%d opens for two uses of %d segments", opens, len(active))
+	}
+}
