@@ -193,7 +193,7 @@ func (l *Log) ApplyRetention(now time.Time, hw model.Offset) (deleted int, err e
 	defer l.layoutMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.writable(); err != nil {
+	if err := l.usable(); err != nil { // a check that deletes nothing leaves the log untouched
 		return 0, err
 	}
 	if l.mu.cleaning {
@@ -204,6 +204,7 @@ func (l *Log) ApplyRetention(now time.Time, hw model.Offset) (deleted int, err e
 		func(_ *segment, upper model.Offset, _ int64) (bool, error) { return upper <= l.Start(), nil },
 	}
 	if l.retainsLocally(cfg) {
+		l.mu.asLeft = nil
 		if deleted, err = l.deleteOldest(hw, rules[0]); err != nil {
 			return deleted, l.fail(err)
 		}
@@ -259,6 +260,7 @@ func (l *Log) deleteOldest(hw model.Offset, rule func(*segment, model.Offset, in
 	if n == 0 {
 		return 0, nil
 	}
+	l.mu.asLeft = nil
 	if n == len(v) {
 		if err := l.roll(end, true); err != nil {
 			return 0, err

@@ -37,8 +37,8 @@ func (l *Log) flush(upTo model.Offset, all bool) error {
 	l.mu.Unlock()
 
 	reached, err := l.syncSegments(v, from, min(upTo, end), end)
-	if err == nil && all {
-		err = v[len(v)-1].sync()
+	if active := v[len(v)-1]; err == nil && all && active.base >= upTo && active.base > from { // syncSegments has skipped it
+		err = active.sync()
 	}
 	if err == nil && dirty {
 		err = l.fs.SyncDir(l.Dir())

@@ -163,22 +163,41 @@ func (d *Dir) tellOffline(err error) {
 	d.ds.cfg.Events.Emit(e)
 }
 
-// close closes the logs of a directory.
-func (d *Dir) close(clean bool, epoch model.BrokerEpoch) {
+// closeWorkers is how many logs of a directory are closed concurrently. They mostly wait for syncs, which the
+// file system combines.
+const closeWorkers = 32
+
+// closeLogs reports whether all logs were closed cleanly.
+func (d *Dir) closeLogs(clean bool) bool {
+	var failed atomic.Bool // the next start recovers, so further syncs are useless
+	var wg sync.WaitGroup
+	work := make(chan *Replica)
+	for range closeWorkers {
+		wg.Go(func() {
+			for r := range work {
+				err := r.P.Close(clean && !failed.Load())
+				perform(r.P)
+				if err != nil && clean && !d.offline.Load() && !failed.Swap(true) {
+					e := eventOf(journal.Note, r.P.TP(), "not-closed-cleanly", err.Error())
+					e.Dir = d.Path
+					d.ds.cfg.Events.Emit(e)
+				}
+			}
+		})
+	}
 	for _, r := range d.ds.hosted.list() {
-		if r.Dir() != d {
-			continue
-		}
-		err := r.P.Close(clean)
-		perform(r.P)
-		if err != nil && clean && !d.offline.Load() {
-			clean = false // the next start recovers
-			e := eventOf(journal.Note, r.P.TP(), "not-closed-cleanly", err.Error())
-			e.Dir = d.Path
-			d.ds.cfg.Events.Emit(e)
+		if r.Dir() == d {
+			work <- r
 		}
 	}
-	if !clean || d.offline.Load() {
+	close(work)
+	wg.Wait()
+	return clean && !failed.Load()
+}
+
+// close closes the logs of a directory.
+func (d *Dir) close(clean bool, epoch model.BrokerEpoch) {
+	if !d.closeLogs(clean) || d.offline.Load() {
 		return
 	}
 	d.writeCheckpoints()
