@@ -4499,6 +4499,8 @@ components:
           type: integer
         logStart:
           type: integer
+        scrubPassSeconds:
+          type: number
         scrubbedAt:
           format: date-time
           type: string
@@ -5370,6 +5372,8 @@ components:
           type: integer
         remoteOnly:
           type: integer
+        scrubPassSeconds:
+          type: number
         scrubbedAt:
           format: date-time
           type: string

@@ -43,6 +43,9 @@ func (c *epochsSeen) batch(b record.Batch) {
 
 // compare ends a scrub that has read all batches below end.
 func (c *epochsSeen) compare(end model.Offset) error {
+	if c == nil {
+		return nil
+	}
 	l := c.l
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,23 +12,30 @@ import (
 // cuts nothing and doesn't stop the log: the caller decides about damage.
 // Indexes and epochs that are wrong are built again. One goroutine at a time.
 type Scrub struct {
-	l    *Log
-	next model.Offset
-	in   *inspection
-	seen *epochsSeen
+	l     *Log
+	next  model.Offset
+	until model.Offset // the log end when the pass began
+	in    *inspection
+	// active is the extent of in's segment if that was the active one. Later appends are left to the next pass.
+	active *extent
+	seen   *epochsSeen // nil if the pass skips segments
 }
 
 // ScrubResult says how far a scrub got.
 type ScrubResult struct {
 	Next   model.Offset // where it goes on
 	Bytes  int64        // read
-	Done   bool         // Next is where the log ended a moment ago
+	Done   bool         // Next has reached the log end of when the pass began
 	Damage *Damage      // nil: what was read is intact; else it goes on behind it
 }
 
 // Scrub begins a pass at the segment that contains from.
 func (l *Log) Scrub(from model.Offset) *Scrub {
-	return &Scrub{l: l, next: from, seen: &epochsSeen{l: l, cuts: l.cuts.Load(), next: from}}
+	s := &Scrub{l: l, next: from, until: l.End()}
+	if from <= l.Start() { // rebuilding the epochs takes all batches
+		s.seen = &epochsSeen{l: l, cuts: l.cuts.Load(), next: from}
+	}
+	return s
 }
 
 // Step reads about budget bytes, at least one batch. The error is ErrIO if the disk
@@ -52,14 +59,29 @@ func (s *Scrub) step(budget int64) (res ScrubResult, err error) {
 		i = slices.Index(v, s.in.s)
 	}
 	if i < 0 { // the first step, or retention or compaction took the segment away since the last one
-		i, s.in = max(floorSegment(v, s.next), 0), nil
+		i = max(floorSegment(v, s.next), 0)
+		if s.in != nil && s.in.s.left.Load() { // compaction has verified it, and may replace it faster than it is read
+			i = min(max(i, floorSegment(v, s.in.s.base)+1), len(v)-1)
+			s.next = max(s.next, v[i].base)
+		}
+		if s.in != nil && v[i].base >= s.until {
+			return ScrubResult{Next: s.next, Done: true}, nil
+		}
+		s.in = nil
 	}
 	for i < len(v) && res.Damage == nil && (res.Bytes == 0 || res.Bytes < budget) {
 		if s.in == nil {
 			s.in = s.l.inspection(v[i])
-			s.in.seen = s.seen
+			s.in.seen, s.active = s.seen, nil
+			if i == len(v)-1 {
+				s.active = new(s.l.extentOf(v, i))
+			}
 		}
-		n, d, done, err := s.in.step(s.l.extentOf(v, i), budget-res.Bytes)
+		x := s.l.extentOf(v, i)
+		if s.active != nil {
+			x = *s.active
+		}
+		n, d, done, err := s.in.step(x, budget-res.Bytes)
 		if err != nil {
 			return res, err
 		}
@@ -71,7 +93,7 @@ func (s *Scrub) step(budget int64) (res ScrubResult, err error) {
 			}
 			s.in = nil
 			i++
-			if res.Done = i == len(v); res.Done {
+			if res.Done = i == len(v) || v[i].base >= s.until; res.Done {
 				return s.result(res), s.seen.compare(s.next)
 			}
 		}

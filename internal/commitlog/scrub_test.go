@@ -163,3 +163,44 @@ func TestCutDamagedSegment(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestScrubEndsWhileTheLogChanges(t *testing.T) {
+	for name, change := range map[string]func(*Log){
+		"appends":   func(*Log) {},
+		"rolls":     func(l *Log) { must(t, l.Roll()) },
+		"retention": func(l *Log) { must(t, l.Roll()); must(t, l.AdvanceStart(l.End()-5)) },
+		"compaction": func(l *Log) {
+			must(t, l.Roll())
+			must2(l.Compact(CompactOptions{Bound: l.End(), Now: l.now(), MapBytes: 1 << 16}))
+		},
+	} {
+		o := memOptions(newMem(t))
+		o.Config.Compact = true
+		o.OnRebuilt = func(file string, why error) { t.Errorf("%s: rebuilt %s: %v", name, file, why) }
+		l := open(t, o)
+		fill(t, l, 1, 20, 1)
+		for pass, steps := l.Scrub(0), 1; ; steps++ {
+			res, err := pass.Step(1)
+			if err != nil || res.Damage != nil || steps > 20 || res.Done && res.Next < 20 {
+				t.Fatalf("%s, step %d: %+v, %v", name, steps, res, err)
+			}
+			if res.Done {
+				break
+			}
+			fill(t, l, 1, 5, 1)
+			change(l)
+		}
+	}
+}
+
+func TestResumedScrubKeepsEarlierEpochs(t *testing.T) {
+	l := open(t, memOptions(newMem(t)))
+	fill(t, l, 1, 5, 1)
+	must(t, l.Roll())
+	fill(t, l, 2, 5, 1)
+	l.epochs.set([]EpochEntry{{1, 0}, {3, 5}})
+	must2(l.Scrub(7).Step(1 << 20))
+	if l.EpochAt(0) != 1 {
+		t.Errorf("epochs %v", l.Epochs())
+	}
+}

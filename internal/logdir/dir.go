@@ -47,6 +47,8 @@ type Dir struct {
 
 	ahead atomic.Bool // the file's recovery point of a log lies above its end
 
+	scrubPass atomic.Int64 // a time.Duration; see estimateScrubPass
+
 	writing      sync.Mutex // one writer of checkpoints at a time
 	flushes      *flushQueue
 	writeBacks   *writeBackQueue

@@ -23,6 +23,8 @@ type CopyLog struct {
 	AuditedAt  time.Time `json:"auditedAt,omitzero"`
 	ScrubbedAt time.Time `json:"scrubbedAt,omitzero"`
 	Defect     string    `json:"defect,omitempty"` // why the replica is incomplete
+	// ScrubPassSeconds estimates one scrub of the replica's log directory; 0 if the scrub is disabled.
+	ScrubPassSeconds float64 `json:"scrubPassSeconds,omitempty"`
 }
 
 // StartCause is the latest cause that advanced a replica's log start offset.
@@ -63,7 +65,7 @@ func copyLog(r *broker.Replica) CopyLog {
 	v := r.Verification()
 	local := p.LocalStart() // first, or concurrent retention would look like a remote range
 	log := CopyLog{LogStart: p.LogStart(), HighWatermark: p.HighWatermark(), LogEnd: p.LogEnd(),
-		Start: StartCause(p.LastAdvance()), AuditedAt: v.Audited, ScrubbedAt: v.Scrubbed}
+		Start: StartCause(p.LastAdvance()), AuditedAt: v.Audited, ScrubbedAt: v.Scrubbed, ScrubPassSeconds: v.ScrubPass.Seconds()}
 	log.LocalStart = max(local, log.LogStart)
 	switch gap, found := p.StartGap(); {
 	case p.Failure() != nil:

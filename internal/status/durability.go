@@ -40,6 +40,8 @@ type TopicDurability struct {
 	RemoteOnly int64 `json:"remoteOnly"`
 	// ScrubbedAt is the oldest among the in-sync replicas; zero if one has none.
 	ScrubbedAt time.Time `json:"scrubbedAt,omitzero"`
+	// ScrubPassSeconds is the longest among the in-sync replicas.
+	ScrubPassSeconds float64 `json:"scrubPassSeconds,omitempty"`
 	// StoreAuditedAt is the oldest listing of the remote store among the leaders; zero if one has none.
 	StoreAuditedAt time.Time            `json:"storeAuditedAt,omitzero"`
 	Tiered         bool                 `json:"tiered,omitempty"`
@@ -184,6 +186,7 @@ func (t *TopicDurability) addPartition(p *placed, copies []ReplicaCopy, leader *
 		log := cmp.Or(c.Log, &CopyLog{})
 		if c.InSync {
 			scrubs = append(scrubs, log.ScrubbedAt)
+			t.ScrubPassSeconds = max(t.ScrubPassSeconds, log.ScrubPassSeconds)
 		}
 		lacks, short := shortfallOf(leader, p.tp, c.Broker)
 		switch {

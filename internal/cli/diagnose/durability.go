@@ -86,10 +86,25 @@ func printDurability(w io.Writer, d status.Durability) error {
 			return err
 		}
 	}
-	if len(notes) > 0 {
+	if notes = append(notes, scrubPassNote(d)...); len(notes) > 0 {
 		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
 	}
 	return nil
+}
+
+func scrubPassNote(d status.Durability) []string {
+	var seconds float64
+	for _, t := range d.Topics {
+		seconds = max(seconds, t.ScrubPassSeconds)
+	}
+	if seconds == 0 {
+		return nil
+	}
+	took := (time.Duration(max(seconds, 1)) * time.Second).String()
+	if days := seconds / (24 * 60 * 60); days >= 2 {
+		took = fmt.Sprintf("%.0f days", days)
+	}
+	return []string{"The longest scrub pass takes about " + took + " (tidemark.scrub.bytes.per.second)."}
 }
 
 func copyRow(p status.PartitionDurability, c status.ReplicaCopy, now time.Time) []string {
