@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -71,29 +73,40 @@ func (s *dialer) handshake(ctx context.Context, c net.Conn, address string) (net
 const reprobeTimeout = 500 * time.Millisecond
 
 func (s *dialer) probe(address string, within time.Duration) bool {
-	// The end of a context doesn't interrupt a client's first request on a connection.
-	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("tidemark-cli"), kgo.RequestTimeoutOverhead(within),
-		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			c, err := new(net.Dialer).DialContext(ctx, network, address)
-			if err != nil {
-				return nil, err
-			}
-			return s.handshake(ctx, c, address)
-		}))
-	if err != nil {
-		return false
-	}
-	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
 	// A refused or closed connection is a response: the broker may be at its connection limit.
-	err, late := cl.Ping(ctx), net.Error(nil)
+	err, late := s.requestVersions(ctx, address), net.Error(nil)
 	if err != nil && (ctx.Err() != nil || errors.As(err, &late) && late.Timeout()) {
 		s.unresponsive.Store(address, true)
 		return false
 	}
 	s.unresponsive.Delete(address)
 	return true
+}
+
+// requestVersions sends ApiVersions, which a SASL listener accepts without authentication, and discards the response.
+func (s *dialer) requestVersions(ctx context.Context, address string) error {
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
+	c, err := s.handshake(ctx, raw, address)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	request := kmsg.NewRequestFormatter(kmsg.FormatterClientID("tidemark-cli")).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 0)
+	if _, err := c.Write(request); err != nil {
+		return err
+	}
+	var size uint32
+	if err := binary.Read(c, binary.BigEndian, &size); err != nil {
+		return err
+	}
+	_, err = io.CopyN(io.Discard, c, int64(size))
+	return err
 }
 
 // onIdle probes the broker. If it responds, the connection is merely idle and the interval doubles.

@@ -47,3 +47,24 @@ func TestProbe(t *testing.T) {
 		}
 	}
 }
+
+// A SASL listener rejects any other request, and explain would report the CLI as a rejected client.
+func TestProbeSendsOnlyApiVersions(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	alive := make(chan bool, 1)
+	go func() { alive <- new(dialer).probe(l.Addr().String(), time.Minute) }()
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, _ = c.Write([]byte{0, 0, 0, 10, 13: 0})
+	const want = "\x00\x00\x00\x16\x00\x12\x00\x00\x00\x00\x00\x00\x00\x0ctidemark-cli"
+	if got, err := io.ReadAll(c); err != nil || string(got) != want || !<-alive {
+		t.Errorf("the probe sent %q (%v), want %q", got, err, want)
+	}
+}
