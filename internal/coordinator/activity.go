@@ -1,23 +1,34 @@
 package coordinator
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"tidemark/internal/group"
 )
 
-// Positions returns at most limit committed offsets with their owners.
-func (c *Coordinator) Positions(limit int) (out []group.Position) {
+// Positions returns committed offsets with their owners, sorted by group, and counts those that it omits. Beyond limit
+// it omits the last groups, so that each call covers the same ones.
+func (c *Coordinator) Positions(limit int) (out []group.Position, omitted int) {
+	var groups [][]group.Position
 	c.eachCore(func(core *group.Core, now time.Time) {
-		if len(out) < limit {
-			core.Positions(now, func(o group.Position) {
-				if len(out) < limit {
-					out = append(out, o)
-				}
-			})
-		}
+		core.Positions(now, func(o group.Position) {
+			if len(groups) == 0 || groups[len(groups)-1][0].Group != o.Group {
+				groups = append(groups, nil)
+			}
+			groups[len(groups)-1] = append(groups[len(groups)-1], o)
+			omitted++
+		})
 	})
-	return out
+	slices.SortFunc(groups, func(a, b []group.Position) int { return cmp.Compare(a[0].Group, b[0].Group) })
+	out = make([]group.Position, 0, min(limit, omitted))
+	for _, positions := range groups {
+		if len(out)+len(positions) <= limit {
+			out = append(out, positions...)
+		}
+	}
+	return out, omitted - len(out)
 }
 
 // BlockedRebalances lists the rebalances that wait for a member.

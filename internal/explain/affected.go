@@ -2,6 +2,8 @@ package explain
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 
 	"tidemark/internal/diagnosis/report"
 )
@@ -26,18 +28,47 @@ func markAffected(findings []draft) {
 	}
 }
 
-// A quota affects a client from this share of the time, or from a throttle time at which it risks its timeouts.
+// A quota holds a client back from this share of the time, or from a throttle time at which it risks its timeouts.
 // Older releases report no share.
-const blockingThrottleShare, blockingThrottleMs = 0.1, 10_000
+const blockingThrottleShare, blockingThrottleMs = report.BlockingShare, 10_000
 
 func heldBack(c report.ThrottledClient) bool {
 	return c.Share >= blockingThrottleShare || c.DelayMs >= blockingThrottleMs
 }
 
+const (
+	// A client has run freely if it was not held back for freeSeconds, which is several quota windows.
+	freeSeconds = 60
+	// After settledSeconds, running at its quota is what a client normally does.
+	settledSeconds = 30 * 60
+	// timeoutThrottleMs is the default request.timeout.ms.
+	timeoutThrottleMs = 30_000
+)
+
+// starves distinguishes a quota that has begun to hold a client back from one at which the client is meant to run.
+func (q *inquiry) starves(c report.ThrottledClient) bool {
+	h := c.History
+	if h == nil || !heldBack(c) || c.DelayMs >= timeoutThrottleMs {
+		return heldBack(c)
+	}
+	throttle := draft{Code: CodeClientThrottled, About: quotaSubject(c)}
+	tightened := slices.ContainsFunc(q.Others, func(change Change) bool {
+		whileRunning := q.At.Sub(change.At).Seconds() < float64(min(h.FreeSeconds+h.HeldSeconds, settledSeconds))
+		return whileRunning && throttle.blames(change) && !change.raisesLimit()
+	})
+	return tightened || h.FreeSeconds >= freeSeconds && h.HeldSeconds < settledSeconds
+}
+
+func (c Change) raisesLimit() bool {
+	before, err := strconv.ParseFloat(c.Old, 64)
+	after, _ := strconv.ParseFloat(c.New, 64)
+	return err == nil && after > before
+}
+
 // worseThrottle compares one client's throttles on two nodes.
-func worseThrottle(a, b report.ThrottledClient) bool {
-	if heldBack(a) != heldBack(b) {
-		return heldBack(a)
+func (q *inquiry) worseThrottle(a, b report.ThrottledClient) bool {
+	if q.starves(a) != q.starves(b) {
+		return q.starves(a)
 	}
 	return a.DelayMs > b.DelayMs
 }

@@ -26,7 +26,7 @@ func checkBacklogs(q *inquiry) {
 				continue
 			}
 			f.harm.topics, f.began = []string{b.Topic}, q.At.Add(-fromMs(1000*b.Seconds))
-			f.Since, f.AffectsClients = &f.began, true
+			f.Since, f.AffectsClients = &f.began, !f.Risk
 			q.add(f, nil)
 		}
 	}
@@ -55,6 +55,14 @@ func (q *inquiry) backlogFinding(n *report.Node, b report.Backlog) (f draft, har
 			b.Group, b.Topic, count(int(b.Grown), "record", "records"), About(b.Seconds))
 		f.Advice = "Members find added partitions within their metadata.max.age.ms, and with auto.offset.reset=latest they then skip " +
 			"these records. Otherwise check the assignor."
+		return f, true
+	case report.UnassignedBacklog:
+		added := func(c Change) bool { return c.Kind == report.PartitionsAdded && c.Of == OfTopicNamed(b.Topic) }
+		f.Code, f.Severity, f.Risk = CodeGroupFallsBehind, Note, !slices.ContainsFunc(q.Others, added) // it may be meant to read a part
+		f.Sentence = fmt.Sprintf("Group %s assigns its own partitions, and leaves out some of %s: they have received %s in %s",
+			b.Group, b.Topic, count(int(b.Grown), "record", "records"), About(b.Seconds))
+		f.Advice = "A consumer that calls assign does not notice added partitions. Unless that is intended, add them to its " +
+			"assignment, and start them at their earliest offset."
 		return f, true
 	case report.UploadBacklog:
 		if n.Tier == nil {

@@ -69,7 +69,7 @@ func Explain(e *Evidence, s Scope) Answer {
 	markAffected(q.findings)
 	sortFindings(q.findings)
 	a := Answer{Findings: renderAll(q.findings), Copying: q.copying(), Faults: e.Faults(), Symptoms: q.observed,
-		Unknown: slices.Concat(q.unknown(), q.uncheckedTransactions(), q.pendingLookups()), Links: q.allLinks,
+		Unknown: slices.Concat(q.unknown(), q.uncheckedTransactions(), q.uncheckedGroups(), q.pendingLookups()), Links: q.allLinks,
 		Bootstrap: q.bootstrapAddress()}
 	a.ReplicationLinks, a.Advertised, a.ClusterID = q.replicationLinks(), q.advertised(), e.ClusterID
 	a.Sentence, a.Healthy = q.verdict(a.Findings)

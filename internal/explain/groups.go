@@ -21,8 +21,12 @@ const (
 	blockedSeconds = 15
 	// A group is stalled after stalledSeconds, or stalledCommits of its own commit intervals if that is longer.
 	stalledSeconds, stalledCommits = 15, 3
-	// stalledSecondsMax bounds that, and applies if the interval is unknown.
-	stalledSecondsMax = 300
+	// A member that does not fetch gets idleSeconds at most, unless its interval is about as long.
+	idleSeconds = 300
+	// stalledSecondsMax bounds all that, because the interval may span a time without records.
+	stalledSecondsMax = 2 * 3600
+	// If the interval is unknown, a stall is only a risk for these times, without and with fetches.
+	unsureSeconds, unsureFetchingSeconds = 100, 1800
 	// A group that falls behind is affected once its lag is behindSeconds of production.
 	behindSeconds = 10
 )
@@ -124,8 +128,7 @@ func checkStalledGroups(q *inquiry) {
 			blocked := slices.ContainsFunc(q.Transactions, func(t BlockingTxn) bool {
 				return t.TP() == tp && slices.Contains(t.Groups, g.Group)
 			})
-			usual := min(stalledCommits*g.CommitSeconds, stalledSecondsMax)
-			if g.Seconds < max(stalledSeconds, usual) || !q.has(tp) || blocked {
+			if g.Seconds < q.stallLimit(g) || !q.has(tp) || blocked {
 				continue
 			}
 			position := fmt.Sprintf("member %s has stayed at offset %d of %s for at least %s, and %s waiting", g.Client, g.Offset, tp,
@@ -145,7 +148,7 @@ func checkStalledGroups(q *inquiry) {
 			} else if cause := q.rootCause(); cause != nil && q.canStall(cause, n.ID, g) {
 				cause.attach(stalledGroup, g.Group, false)
 				continue
-			} else if g.CommitSeconds == 0 && g.Seconds < stalledSecondsMax/stalledCommits {
+			} else if g.CommitSeconds == 0 && (g.Seconds < unsureSeconds || g.Seconds < unsureFetchingSeconds && q.fetches(g)) {
 				f.Severity, f.Risk = Note, true // it may commit rarely
 				f.Sentence = fmt.Sprintf("Group %s may have stopped making progress: %s", g.Group, position)
 			}
@@ -153,6 +156,48 @@ func checkStalledGroups(q *inquiry) {
 			q.addGroupFinding(f)
 		}
 	}
+}
+
+// stallLimit is the number of seconds after which a group has departed from its own rhythm, and from that of the
+// transactions which it may have to wait for.
+func (q *inquiry) stallLimit(g report.StalledGroup) float64 {
+	limit := stalledCommits * g.CommitSeconds
+	if !q.fetches(g) {
+		limit = min(limit, max(idleSeconds, limit/2))
+	}
+	for _, n := range q.Nodes {
+		if i := slices.IndexFunc(n.LongCommits, func(c report.LongCommit) bool { return c.Topic == g.Topic }); i >= 0 {
+			limit = max(limit, n.LongCommits[i].Seconds+stalledSeconds+min(g.CommitSeconds, idleSeconds))
+		}
+	}
+	return min(max(limit, stalledSeconds), stalledSecondsMax)
+}
+
+// fetches reports whether a client with the member's kind of client ID may be fetching. A Fetch request has no group ID.
+func (q *inquiry) fetches(g report.StalledGroup) bool {
+	for _, n := range q.Nodes {
+		if len(n.Fetchers) >= report.MaxFetchers || slices.Contains(n.Fetchers, g.Family) {
+			return true
+		}
+	}
+	return false
+}
+
+// uncheckedGroups names the coordinators whose reports cover only some of their groups.
+func (q *inquiry) uncheckedGroups() (out []string) {
+	for id, n := range q.Nodes {
+		if n.UncheckedOffsets > 0 {
+			out = append(out, fmt.Sprintf("Broker %d has too many committed offsets, and does not check %d of them for stalls.", id,
+				n.UncheckedOffsets))
+		}
+		harmless := func(g report.StalledGroup) bool { return g.Client == "" || g.Seconds < q.stallLimit(g) }
+		if len(n.SlowGroups) >= report.MaxGroups || len(n.Stalled) >= report.MaxGroups && !slices.ContainsFunc(n.Stalled, harmless) {
+			out = append(out, fmt.Sprintf("Broker %d reports only %d stalled or slow groups. For all, run tidemark groups list.", id,
+				report.MaxGroups))
+		}
+	}
+	slices.Sort(out)
+	return out
 }
 
 // canStall reports whether a fault accounts for a stalled group. A slow broker does not stall what other brokers serve.

@@ -170,7 +170,7 @@ func checkClientQuotas(q *inquiry) {
 	worst := map[string]report.ThrottledClient{}
 	for _, id := range slices.Sorted(maps.Keys(q.Nodes)) {
 		for _, h := range q.Nodes[id].ThrottledClients {
-			if k := h.Client + " " + h.Quota; worseThrottle(h, worst[k]) {
+			if k := h.Client + " " + h.Quota; q.worseThrottle(h, worst[k]) {
 				worst[k] = h
 			}
 		}
@@ -178,7 +178,7 @@ func checkClientQuotas(q *inquiry) {
 	for _, k := range slices.Sorted(maps.Keys(worst)) {
 		h := worst[k]
 		q.add(draft{Code: CodeClientThrottled, Severity: Note, Culprit: named(OfClient, h.Client), Sentence: throttleSentence(h),
-			AffectsClients: heldBack(h),
+			AffectsClients: q.starves(h),
 			About:          quotaSubject(h),
 			Evidence:       map[string]any{"quota": h.Quota, "delayMs": h.DelayMs, "throttledShare": h.Share},
 			Advice:         "Raise the quota if the client needs more throughput. Throttling does not indicate a broker problem."}, nil)

@@ -97,3 +97,18 @@ func meanRate(steps []report.LoadStep) float64 {
 	}
 	return bytes / max(seconds, 1)
 }
+
+// isSlowerThanPeers reports whether the load cannot account for a broker's pauses: a peer carries a similar one without
+// any, or the process is suspended most of the time without waiting for a CPU.
+func (q *inquiry) isSlowerThanPeers(id model.BrokerID) bool {
+	const suspendedShare = 0.5
+	n := q.Nodes[id]
+	return n != nil && slices.ContainsFunc(q.activeBrokers(), func(other model.BrokerID) bool {
+		peer := q.Nodes[other]
+		if peer == nil || health.Paused(n.Pauses.Share, peer.Pauses.Share, nil) == health.Normal {
+			return false
+		}
+		suspended := n.Pauses.Share >= suspendedShare && n.CPUWait < cpuWaitLong
+		return suspended || n.Pauses.Count > 2 && health.SimilarLoad(presentRate(q.loadSteps(id)), presentRate(q.loadSteps(other)))
+	})
+}

@@ -16,6 +16,8 @@ const (
 	// transactionWarnAfter is the age from which it is a warning if a group waits.
 	transactionWarnAfter = time.Minute
 	groupsNamed          = 5
+	// A transaction is overdue after overdueFactor times its producer's usual duration, and at least overdueMin.
+	overdueFactor, overdueMin = 3, 20 * time.Second
 )
 
 // BlockingTxn combines all brokers' knowledge of an OpenTxn.
@@ -102,6 +104,7 @@ func (q *inquiry) transactionFinding(list []BlockingTxn) draft {
 	t := list[0]
 	for _, other := range list[1:] {
 		t.Lag, t.Client, t.Groups = t.Lag+other.Lag, max(t.Client, other.Client), slices.Concat(t.Groups, other.Groups)
+		t.UsualSeconds = max(t.UsualSeconds, other.UsualSeconds)
 	}
 	t.Groups = slices.Compact(slices.Sorted(slices.Values(t.Groups)))
 	f := draft{Code: CodeTransactionOpen, Severity: Note, Culprit: named(OfClient, fmt.Sprint("producer ", t.ProducerID)),
@@ -122,12 +125,17 @@ func (q *inquiry) transactionFinding(list []BlockingTxn) draft {
 		f.Command = fmt.Sprintf("tidemark transactions list %s --hanging --topic %s", q.bootstrap(), legible.ShellWord(t.Topic))
 	default:
 		q.addOwner(&f, t, len(list))
-		if !t.Owner.Decided {
+		if !t.Owner.Decided && t.UsualSeconds > 0 && q.isOverdue(t) { // an abort fences the producer, so it needs evidence
+			f.Advice = "The producer usually commits much sooner, and read_committed consumers wait for it. If it is stuck or gone, " +
+				"restart it or abort the transaction, which fences the producer and discards the transaction's records."
 			f.Command = abort
 		}
 	}
-	if n := len(t.Groups); n > 0 {
-		f.Evidence["groups"], f.AffectsClients = t.Groups, true
+	if len(t.Groups) > 0 {
+		f.Evidence["groups"] = t.Groups
+	}
+	if n := len(t.Groups); n > 0 && q.isOverdue(t) {
+		f.AffectsClients = true
 		f.Sentence += "; " + count(n, "group has", "groups have") + " not read past it: " +
 			strings.Join(t.Groups[:min(n, groupsNamed)], ", ")
 		if n > groupsNamed {
@@ -137,14 +145,33 @@ func (q *inquiry) transactionFinding(list []BlockingTxn) draft {
 	return f
 }
 
+// isOverdue compares a transaction with its producer's earlier ones, or else with the timeout that the producer declared.
+func (q *inquiry) isOverdue(t BlockingTxn) bool {
+	limit := max(overdueMin, overdueFactor*fromMs(1000*t.UsualSeconds))
+	switch o := t.Owner; {
+	case t.Hanging:
+		return true
+	case o == nil:
+		return q.At.Sub(t.Since) >= limit
+	case o.Decided:
+		return q.At.Sub(o.Updated) >= report.LongTransaction
+	case t.UsualSeconds == 0:
+		limit = fromMs(float64(o.TimeoutMs)) * 3 / 4
+	}
+	return q.At.Sub(t.Owner.Started) >= limit
+}
+
 func (q *inquiry) addOwner(f *draft, t BlockingTxn, partitions int) {
 	o := t.Owner
 	age := q.At.Sub(o.Started)
-	if age >= transactionWarnAfter && len(t.Groups) > 0 {
+	if age >= transactionWarnAfter && len(t.Groups) > 0 && q.isOverdue(t) {
 		f.Severity = Warning
 	}
 	f.Culprit.Name, f.Since, f.Sentence = o.ID, &o.Started, "Transaction "+o.ID+t.effect(partitions)
 	f.Evidence["transactionalId"], f.Evidence["state"], f.Evidence["timeoutMs"] = o.ID, o.State, o.TimeoutMs
+	if t.UsualSeconds > 0 {
+		f.Evidence["usualSeconds"] = t.UsualSeconds
+	}
 	if o.Decided {
 		f.Sentence += " until its marker is written"
 		f.Advice = "The outcome is decided. The marker needs min.insync.replicas, and a connection from the coordinator to the leader."
@@ -152,8 +179,8 @@ func (q *inquiry) addOwner(f *draft, t BlockingTxn, partitions int) {
 	}
 	left := max(float64(o.TimeoutMs)/1000-age.Seconds(), 0)
 	f.Sentence, f.ETASeconds = f.Sentence+" and times out in "+About(left), &left
-	f.Advice = "Consumers with isolation.level=read_committed wait until it ends. If the producer is stuck or gone, " +
-		"restart it or abort the transaction."
+	f.Advice = "Consumers with isolation.level=read_committed wait until it ends. A long transaction is normal for a " +
+		"producer that commits rarely. If the producer is gone, restarting it ends the transaction, and so does the timeout."
 }
 
 // effect continues a sentence whose subject is the transaction.

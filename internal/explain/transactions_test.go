@@ -37,7 +37,7 @@ func TestTransactionFindings(t *testing.T) {
 	} {
 		e := cluster(map[string][][]model.BrokerID{"t": {{1}, {1}}, metadata.TransactionStateTopic: {{2, 3}}})
 		open := []report.OpenTxn{{TxnKey: report.TxnKey{Topic: "t", Partition: 0, Start: 40, ProducerID: 7}},
-			{TxnKey: report.TxnKey{Topic: "t", Partition: 1, Start: 5, ProducerID: 7}, Client: "app at h"}}
+			{TxnKey: report.TxnKey{Topic: "t", Partition: 1, Start: 5, ProducerID: 7}, Client: "app at h", UsualSeconds: 1}}
 		e.Transactions = TraceTransactions(e.Image, open, func() map[model.BrokerID]report.TxnReport {
 			c.openFor--
 			leader := report.TxnFacts{Open: c.openFor >= 0}

@@ -113,7 +113,7 @@ func (q *inquiry) overloadsBehind(f *draft, affected []model.BrokerID) (out []ov
 		// A leader carries more than its followers, but their disks write the same.
 		sameWrites, guessed := resource == OnDisk && t.Peers > 0, f.Code == CodeRequestsSlow
 		otherwiseExplained := !t.Proven() && (sameWrites || guessed || len(q.settingsOnPath(f)) > 0)
-		if measured && t.Overloaded() && !otherwiseExplained {
+		if measured && !q.isSlowerThanPeers(id) && t.Overloaded() && !otherwiseExplained {
 			out = append(out, overload{id, resource, t, onset})
 		}
 	}

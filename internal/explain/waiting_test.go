@@ -56,6 +56,16 @@ func (e *Evidence) allWait(phase string) {
 	}
 }
 
+func pausedUnderLoad(peers int64, cpuWait float64) func(*Evidence) {
+	return func(e *Evidence) {
+		e.waits(1, 3, "fetch")
+		e.carries(1, 100, peers)
+		e.carries(2, 100, peers)
+		e.carries(3, 100, 900, flow(report.Produced, "t", 900, 22))
+		e.Nodes[3].Pauses, e.Nodes[3].CPUWait = report.Pauses{Share: 0.84, Count: 20, LongestMs: 420}, cpuWait
+	}
+}
+
 func causeText(f Finding) string {
 	text := fmt.Sprintf("%s %s %s", f.Code, f.Culprit.Kind, f.Culprit.ID)
 	if c := f.Cause; c != nil {
@@ -161,6 +171,9 @@ func TestCauseOfWaiting(t *testing.T) {
 			e.waits(1, 3, "return")
 			e.link(anyNode, anyNode, "", func(l *report.Link) { l.RTTMs, l.ResponseMs = 250, 250 })
 		}, "WRITES_WAIT cluster unknown: capacity link", none},
+		{"pauses soon after a load that peers carry too", pausedUnderLoad(900, 0.8), "BROKER_DEGRADED broker 3: capacity process", none},
+		{"the busiest broker is suspended", pausedUnderLoad(100, 0), "BROKER_DEGRADED broker 3: capacity process", none},
+		{"the busiest broker lacks CPU", pausedUnderLoad(100, 0.8), "OVERLOAD topic t: demand process topic t", none},
 		{"one long pause", func(e *Evidence) {
 			e.waits(1, 3, "return")
 			e.Nodes[3].Pauses = report.Pauses{Share: 0.3, Count: 1, LongestMs: 3000}

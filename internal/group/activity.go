@@ -86,10 +86,14 @@ type Position struct {
 	Owner          *Client       // nil if the group has no members
 	CommitInterval time.Duration // between the group's last two commits of one partition; 0 if unknown
 	Assigned       int           // partitions of the topic that have an owner, with or without an offset
+	SelfAssigned   bool          // the group has no members, and yet keeps committing
 }
 
 // abandonedAfter is how long after its last commit a group without members is still of interest.
 const abandonedAfter = time.Hour
+
+// committingWithin is three times the default auto.commit.interval.ms.
+const committingWithin = 15 * time.Second
 
 // Positions reports the committed offsets of assigned partitions, and all those of a
 // group that recently lost its last member.
@@ -112,6 +116,7 @@ func (c *Core) Positions(now time.Time, report func(Position)) {
 				}
 			}
 			p.Assigned = assigned[t.ID]
+			p.SelfAssigned = g.size() == 0 && now.Sub(time.UnixMilli(g.commitTime)) < committingWithin
 			p.Owner = owners[model.TopicIDPartition{TopicID: t.ID, Partition: tp.Partition}]
 			if p.Owner != nil || g.size() == 0 && now.Sub(time.UnixMilli(o.CommitTime)) < abandonedAfter {
 				report(p)

@@ -122,3 +122,26 @@ func TestASlowBrokerIsNoSurge(t *testing.T) {
 		}
 	}
 }
+
+func TestANewLoadExcusesPausesOnlyIfPeersLackIt(t *testing.T) {
+	for peers, isolated := range map[uint64]bool{200 << 10: true, 20 << 10: false} {
+		var c trio
+		load := func(id model.BrokerID, s *Sample) {
+			s.Carried = peers
+			if id == 1 {
+				s.Carried = 200 << 10
+			}
+		}
+		c.run(time.Minute, func(_ model.BrokerID, s *Sample) { s.Carried = 0 })
+		c.run(5*time.Second, load)
+		v, after := c.run(time.Minute, func(id model.BrokerID, s *Sample) {
+			load(id, s)
+			if id == 1 {
+				s.Scheduling = 420 * ms
+			}
+		})
+		if (v.Symptom == Starved) != isolated || after > 5*time.Second {
+			t.Errorf("peers carry %d bytes: %+v after %s", peers, v, after)
+		}
+	}
+}

@@ -65,6 +65,7 @@ func (w *Watch) Observe(s Sample) (r *Report, urgent bool) {
 	delayed := exceeds(s.Disk, w.disk.baseline) || s.Scheduling > minDelay ||
 		slices.ContainsFunc(r.Followers, func(f Follower) bool { return exceeds(s.Followers[f.Broker], f.Baseline) })
 	r.Surge = w.load.observe(s.Carried, delayed, s.Now)
+	r.Rate = int64(rateOf(w.load.recent))
 
 	before := w.symptoms
 	w.symptoms = r.symptoms()

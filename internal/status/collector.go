@@ -179,6 +179,8 @@ type Collector struct {
 	backlogs          history.Backlogs
 	unconsumed        history.Backlogs // of another survey
 	groupLag          history.GroupLag
+	uncheckedOffsets  atomic.Int64
+	clients           history.Clients
 	lagTrends         history.LagTrends
 	shareWindows      history.ShareWindows
 	shares            cached[report.Shares]

@@ -58,7 +58,7 @@ func committedPartitions(groups []group.Summary) (tps []model.TopicPartition) {
 }
 
 // positionsMax bounds the committed offsets that are checked for stalled and slow consumers.
-const positionsMax = 5000
+const positionsMax = 500_000
 
 // committed returns a group's offset in a partition, or NoOffset.
 func (b *BrokerParts) committed(id string, tp model.TopicPartition) model.Offset {
@@ -81,7 +81,9 @@ func (c *Collector) surveyGroups(parts *Parts, due, now time.Time) time.Time {
 	if all {
 		groups, _ = parts.Broker.Groups.Summaries()
 	}
-	positions, tps := parts.Broker.Groups.Positions(positionsMax), committedPartitions(groups)
+	positions, omitted := parts.Broker.Groups.Positions(positionsMax)
+	c.uncheckedOffsets.Store(int64(omitted))
+	tps := slices.Grow(committedPartitions(groups), len(positions))
 	entries := len(groups)
 	for _, g := range groups {
 		entries += len(g.Offsets)

@@ -24,6 +24,7 @@ func (c *Collector) recordLoad(img *metadata.Image, replicas []history.Replica, 
 		for _, server := range c.parts.Load().Servers {
 			server.TakeTraffic(s.Clients)
 		}
+		c.clients.Add(s.Clients, c.throttledClients(c.parts.Load()), ended)
 	}
 	for client := range s.Clients {
 		s.Clients[client] /= ended.Sub(began).Seconds()
@@ -73,15 +74,15 @@ func (c *Collector) growingBacklogs() []report.Backlog {
 	return append(c.backlogs.Growing(), c.unconsumed.Growing()...)
 }
 
-// findUnconsumed returns nothing if the positions may be incomplete.
+// unconsumedMax bounds the partitions without a position that are followed.
+const unconsumedMax = 5000
+
+// findUnconsumed needs all positions of each group that has any.
 func findUnconsumed(positions []group.Position, img *metadata.Image) history.Unconsumed {
-	if len(positions) >= positionsMax {
-		return nil
-	}
 	return history.FindUnconsumed(positions, func(topic string) int {
 		if t := img.Topics.ByName[topic]; t != nil {
 			return len(t.Partitions)
 		}
 		return 0
-	}, positionsMax)
+	}, unconsumedMax)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"tidemark/internal/api"
@@ -73,14 +72,7 @@ func (c *Collector) addCounters(parts *Parts, out *report.Node) {
 	out.StateLimits = parts.stateLimits(time.Now())
 	out.SessionLimits = parts.sessionLimits()
 	out.Events = c.nodeEvents(parts.image(), time.Now())
-	for _, t := range parts.throttled() {
-		h := report.ThrottledClient{Client: t.User, Quota: t.Quota, DelayMs: t.DelayMs, Share: t.Share, Text: t.Text,
-			User: t.User, ClientID: t.ClientID}
-		if t.ClientID != "" {
-			h.Client = strings.TrimSpace(h.Client + " " + t.ClientID)
-		}
-		out.ThrottledClients = append(out.ThrottledClients, h)
-	}
+	out.ThrottledClients = c.throttledClients(parts)
 	if parts.Controller != nil {
 		out.ControllerLatency = c.controllerLatency.Recent(parts.Controller.times())
 		out.RebalanceSeconds = rebalanceSeconds(parts.Controller.Active.Settings())

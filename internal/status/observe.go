@@ -76,6 +76,8 @@ func (c *Collector) observe(parts *Parts, out *report.Node) {
 	}
 	if parts.Broker != nil {
 		out.Rebalancing, out.Assignments = parts.Broker.Rebalances.Recent(now), c.assignments.Idle()
+		out.LongCommits, out.Fetchers = parts.Broker.longCommits(), c.clients.Fetchers()
+		out.UncheckedOffsets = int(c.uncheckedOffsets.Load())
 	}
 }
 

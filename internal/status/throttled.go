@@ -3,8 +3,10 @@ package status
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/quota"
 	"tidemark/internal/throttle"
 )
@@ -38,6 +40,19 @@ func (p *Parts) throttled() (out []Throttled) {
 			out = append(out, Throttled{Quota: u.Kind.String(), User: u.Owner.User, ClientID: u.Owner.ClientID, Limit: u.Limit,
 				Rate: u.Rate, DelayMs: u.Delay.Milliseconds(), Share: u.Share, Text: throttleMessage(u)})
 		}
+	}
+	return out
+}
+
+func (c *Collector) throttledClients(parts *Parts) (out []report.ThrottledClient) {
+	for _, t := range parts.throttled() {
+		h := report.ThrottledClient{Client: t.User, Quota: t.Quota, DelayMs: t.DelayMs, Share: t.Share, Text: t.Text,
+			User: t.User, ClientID: t.ClientID}
+		if t.ClientID != "" {
+			h.Client = strings.TrimSpace(h.Client + " " + t.ClientID)
+		}
+		h.History = c.clients.Throttling(h, time.Now())
+		out = append(out, h)
 	}
 	return out
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -45,6 +46,7 @@ func (b *BrokerParts) openTxns(now time.Time) (out []report.OpenTxn) {
 		if o, ok := b.Transactions.Origin(id, p.TP()); ok {
 			host, _, _ := net.SplitHostPort(o.Addr.String())
 			t.Since, t.Client = o.At, strings.TrimSpace(o.ClientID+" at "+host)
+			t.UsualSeconds = b.Transactions.UsualDuration(o.ClientID, t.Topic).Seconds()
 		} else if timestamp > 0 && timestamp < now.Add(report.LongTransaction).UnixMilli() { // clients choose timestamps
 			t.Since = time.UnixMilli(timestamp)
 		}
@@ -53,6 +55,14 @@ func (b *BrokerParts) openTxns(now time.Time) (out []report.OpenTxn) {
 		}
 	}
 	slices.SortFunc(out, oldestFirst)
+	return out[:min(len(out), openTxnsMax)]
+}
+
+func (b *BrokerParts) longCommits() (out []report.LongCommit) {
+	topics := b.Transactions.LongCommits()
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+		out = append(out, report.LongCommit{Topic: topic, Seconds: topics[topic].Round(time.Second).Seconds()})
+	}
 	return out[:min(len(out), openTxnsMax)]
 }
 
@@ -142,7 +152,7 @@ func (c *Collector) TxnReport(keys []report.TxnKey) report.TxnReport {
 		f.Groups = groups[k.TP()][:min(len(groups[k.TP()]), txnGroupsMax)]
 		if slices.Contains(d.Partitions, k.TP()) {
 			f.Owner = &report.TxnOwner{ID: d.ID, State: d.State.String(), Decided: d.State != txn.Ongoing,
-				Started: time.UnixMilli(d.Started), TimeoutMs: d.TimeoutMillis}
+				Started: time.UnixMilli(d.Started), TimeoutMs: d.TimeoutMillis, Updated: time.UnixMilli(d.Updated)}
 		}
 		if p, err := b.Broker.Partition(k.TP()); err == nil {
 			leads, _ := p.Leads()

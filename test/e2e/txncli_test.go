@@ -94,10 +94,15 @@ func TestTransactionCommands(t *testing.T) {
 	o := txnOperator{t, c.Node(1).Addr()}
 	o.expect(true, "transactions list -o json", "[]")
 	cluster.CreateAssigned(t, o.addr, txnTopic, 3)
-	for _, topic := range []string{"orders", "orphan", "late", "other", "guarded"} {
+	for _, topic := range []string{"orphan", "late", "other", "guarded"} {
 		cluster.CreateAssigned(t, o.addr, topic, 1)
 	}
+	cluster.CreateAssignedPartitions(t, o.addr, "orders", [][]int{{1}, {1}})
 	p := cluster.NewTxnProducer(t, o.addr, "pay", kgo.ClientID("checkout"))
+	for range 3 { // explain advises an abort only if the producer usually commits sooner
+		p.Begin("orders", "prompt", 1)
+		p.End(true)
+	}
 	p.Begin("orders", "stuck", 0)
 	o.hang("orphan", 900_000, 0)
 	o.await(true, "groups reset-offsets billing --topic orders --to earliest --yes", "billing")

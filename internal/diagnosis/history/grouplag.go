@@ -29,6 +29,14 @@ type laggingOffset struct {
 	keptUpWith float64
 	// busy is when its owner was last seen working through the backlog of another partition.
 	busy time.Time
+	// waits are the seconds for which records waited before each of the last two advances.
+	waits [2]float32
+}
+
+// rhythm is the usual number of seconds between advances, or 0 if unknown. Some sinks commit the same offset many times
+// between two flushes. A single long wait was a stall.
+func (l *laggingOffset) rhythm() float64 {
+	return max(l.CommitInterval.Seconds(), float64(min(l.waits[0], l.waits[1]))-SurveyInterval.Seconds())
 }
 
 type lagSample struct {
@@ -66,12 +74,6 @@ func (l laggingOffset) rateKeptUpWith(offset model.Offset, lag int64, now time.T
 // response at a time, so the other partitions of a busy member wait for their turn.
 func (l laggingOffset) waiting() time.Time { return cmp.Or(l.busy, l.noticed) }
 
-// member identifies an owner.
-type member struct {
-	group  string
-	client group.Client
-}
-
 // markerLagMax is the constant lag that transaction markers and an aborted tail may explain.
 const markerLagMax = 5
 
@@ -89,30 +91,71 @@ func (h HighWatermarks) Lag(tp model.TopicPartition, committed model.Offset) int
 // GroupLag follows the committed offsets that have records waiting. Safe for concurrent use.
 type GroupLag struct {
 	mu      sync.Mutex
-	lagging map[groupPartition]laggingOffset
+	lagging map[string][]laggingOffset // by group, sorted by partition
 }
 
-// Add compares committed offsets with their partitions' high watermarks.
+// Add compares committed offsets with their partitions' high watermarks. The positions of a group must be adjacent, and
+// sorted by partition.
 func (h *GroupLag) Add(positions []group.Position, ends HighWatermarks, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	lagging, busy := map[groupPartition]laggingOffset{}, map[member]bool{}
+	lagging := make(map[string][]laggingOffset, len(h.lagging))
+	var next []laggingOffset
+	for len(positions) > 0 {
+		name, n := positions[0].Group, 1
+		for n < len(positions) && positions[n].Group == name {
+			n++
+		}
+		next = appendLagging(next[:0], h.lagging[name], positions[:n], ends, now)
+		if len(next) > 0 {
+			lagging[name] = append(h.lagging[name][:0], next...)
+		}
+		positions = positions[n:]
+	}
+	h.lagging = lagging
+}
+
+// appendLagging appends the next state of one group's lagging offsets.
+func appendLagging(out, before []laggingOffset, positions []group.Position, ends HighWatermarks, now time.Time) []laggingOffset {
+	busy := map[group.Client]bool{}
 	for _, o := range positions {
-		if k, lag := (groupPartition{o.Group, o.Partition}), ends.Lag(o.Partition, o.Offset); lag > 0 {
-			old := h.lagging[k]
-			lagging[k] = old.next(o, lag, now)
-			if o.Owner != nil && o.Offset > old.Offset && int64(o.Offset-old.Offset)+markerLagMax < old.lag {
-				busy[member{o.Group, *o.Owner}] = true // it has advanced, and not reached the end of the previous survey
+		lag := ends.Lag(o.Partition, o.Offset)
+		if lag <= 0 {
+			continue
+		}
+		var old laggingOffset
+		for len(before) > 0 && before[0].Partition.Compare(o.Partition) < 0 {
+			before = before[1:]
+		}
+		if len(before) > 0 && before[0].Partition == o.Partition {
+			old = before[0]
+		}
+		l := old.next(o, lag, now)
+		if o.Offset > old.Offset && !old.noticed.IsZero() {
+			l.waits = [2]float32{old.waits[1], float32(now.Sub(old.noticed).Seconds())}
+		}
+		out = append(out, l)
+		if o.Owner != nil && o.Offset > old.Offset && int64(o.Offset-old.Offset)+markerLagMax < old.lag {
+			busy[*o.Owner] = true // it has advanced, and not reached the end of the previous survey
+		}
+	}
+	for i := range out {
+		if l := &out[i]; l.Owner != nil && busy[*l.Owner] {
+			l.busy = now
+		}
+	}
+	return out
+}
+
+// allLocked yields every lagging offset.
+func (h *GroupLag) allLocked(yield func(*laggingOffset) bool) {
+	for _, list := range h.lagging {
+		for i := range list {
+			if !yield(&list[i]) {
+				return
 			}
 		}
 	}
-	for k, l := range lagging {
-		if l.Owner != nil && busy[member{l.Group, *l.Owner}] {
-			l.busy = now
-			lagging[k] = l
-		}
-	}
-	h.lagging = lagging
 }
 
 // A consumer falls behind if its lag rose risesMin times in a row, and by more than it consumes in
@@ -127,10 +170,12 @@ func (h *GroupLag) Slow() (out []report.SlowGroup) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	groups := map[string]report.SlowGroup{}
-	for _, o := range h.lagging {
+	for o := range h.allLocked {
+		if o.rises < risesMin || o.Owner == nil {
+			continue
+		}
 		seconds, grown := o.noticed.Sub(o.from.at).Seconds(), float64(o.firstLag-o.from.lag)
-		if consumed := float64(o.Offset-o.from.offset) / seconds; o.rises >= risesMin && o.Owner != nil &&
-			grown > consumed*SurveyInterval.Seconds() {
+		if consumed := float64(o.Offset-o.from.offset) / seconds; grown > consumed*SurveyInterval.Seconds() {
 			g := groups[o.Group]
 			g.Group, g.Partitions, g.Lag = clipName(o.Group), g.Partitions+1, g.Lag+o.lag
 			g.Consumed, g.Produced = g.Consumed+consumed, g.Produced+consumed+grown/seconds
@@ -152,36 +197,61 @@ func (h *GroupLag) Slow() (out []report.SlowGroup) {
 	return out[:min(len(out), groupsReported)]
 }
 
-// Stalled summarizes the lagging offsets that have still not advanced. committed returns a group's
-// current offset, or NoOffset.
-func (h *GroupLag) Stalled(committed func(string, model.TopicPartition) model.Offset, now time.Time) (out []report.StalledGroup) {
-	h.mu.Lock()
-	list := slices.Collect(maps.Values(h.lagging))
-	h.mu.Unlock()
-	slices.SortFunc(list, func(a, b laggingOffset) int {
-		return cmp.Or(a.waiting().Compare(b.waiting()), cmp.Compare(a.Group, b.Group), a.Partition.Compare(b.Partition))
-	})
-	for _, o := range list {
-		growing := o.lag > o.firstLag
-		if !growing && (o.Owner == nil || o.lag <= markerLagMax) {
-			continue
-		}
-		i := slices.IndexFunc(out, func(g report.StalledGroup) bool { return g.Group == clipName(o.Group) })
-		if i < 0 && len(out) == groupsReported {
-			continue
-		}
-		if committed(o.Group, o.Partition) != o.Offset {
-			continue
-		}
-		if i < 0 {
-			i, out = len(out), append(out, report.StalledGroup{Group: clipName(o.Group), Topic: o.Partition.Topic,
-				Partition: o.Partition.Partition, Offset: o.Offset, Seconds: now.Sub(o.waiting()).Seconds(),
-				CommitSeconds: o.CommitInterval.Seconds()})
-			if o.Owner != nil {
-				out[i].Client, out[i].Host = clipName(clientLabel(*o.Owner)), clientHost(*o.Owner)
-			}
-		}
-		out[i].Partitions, out[i].Lag = out[i].Partitions+1, out[i].Lag+o.lag
+// mayBeStalled excludes a constant lag that needs no consumer.
+func (l *laggingOffset) mayBeStalled() bool {
+	return l.lag > l.firstLag || l.Owner != nil && l.lag > markerLagMax
+}
+
+// urgency ranks an offset by how many of its usual intervals it has waited, so that groups that commit rarely or have
+// no members do not displace a stalled one from the report.
+func (l *laggingOffset) urgency(now time.Time) float64 {
+	const unknownRhythm = 300
+	waited := now.Sub(l.waiting()).Seconds()
+	if l.Owner == nil {
+		return waited / (waited + unknownRhythm) // below 1
 	}
-	return out
+	return waited / max(cmp.Or(l.rhythm(), unknownRhythm), SurveyInterval.Seconds())
+}
+
+// mostUrgent returns the offsets of the groups that are most likely stalled.
+func (h *GroupLag) mostUrgent(now time.Time) (groups [][]laggingOffset) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	urgency := map[string]float64{}
+	for o := range h.allLocked {
+		if o.mayBeStalled() {
+			urgency[o.Group] = max(urgency[o.Group], o.urgency(now))
+		}
+	}
+	names := slices.SortedFunc(maps.Keys(urgency), func(a, b string) int {
+		return cmp.Or(cmp.Compare(urgency[b], urgency[a]), cmp.Compare(a, b))
+	})
+	for _, name := range names[:min(len(names), 2*groupsReported)] { // some have advanced since the survey
+		groups = append(groups, slices.Clone(h.lagging[name]))
+	}
+	return groups
+}
+
+// Stalled summarizes the lagging offsets that have still not advanced, the most urgent group first. committed returns a
+// group's current offset, or NoOffset.
+func (h *GroupLag) Stalled(committed func(string, model.TopicPartition) model.Offset, now time.Time) (out []report.StalledGroup) {
+	for _, list := range h.mostUrgent(now) {
+		list = slices.DeleteFunc(list, func(o laggingOffset) bool {
+			return !o.mayBeStalled() || committed(o.Group, o.Partition) != o.Offset
+		})
+		if len(list) == 0 {
+			continue
+		}
+		o := slices.MaxFunc(list, func(a, b laggingOffset) int { return cmp.Compare(a.urgency(now), b.urgency(now)) })
+		g := report.StalledGroup{Group: clipName(o.Group), Partitions: len(list), Topic: o.Partition.Topic,
+			Partition: o.Partition.Partition, Offset: o.Offset, Seconds: now.Sub(o.waiting()).Seconds(), CommitSeconds: o.rhythm()}
+		if o.Owner != nil {
+			g.Client, g.Host, g.Family = clipName(clientLabel(*o.Owner)), clientHost(*o.Owner), report.ClientFamily(o.Owner.ID)
+		}
+		for i := range list {
+			g.Lag += list[i].lag
+		}
+		out = append(out, g)
+	}
+	return out[:min(len(out), groupsReported)]
 }

@@ -32,7 +32,7 @@ const (
 	rebalanceWindow = 10 * time.Minute
 	rebalancesKept  = 32  // per group
 	groupsTracked   = 500 // a coordinator with more forgets the quietest group
-	groupsReported  = 20
+	groupsReported  = report.MaxGroups
 	// A large group changes its members in bursts, which must not displace the rest of the journal.
 	rebalanceEventsPerSecond = 10
 )

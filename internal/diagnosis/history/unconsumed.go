@@ -17,13 +17,16 @@ type Unconsumed map[BacklogKey][]model.TopicPartition
 func FindUnconsumed(positions []group.Position, partitions func(topic string) int, limit int) Unconsumed {
 	covered := map[BacklogKey]map[int32]bool{}
 	for _, p := range positions {
-		if p.Owner == nil || p.CommitInterval == 0 || p.CommitInterval > frequentCommits {
+		if p.Owner == nil && !p.SelfAssigned || p.CommitInterval == 0 || p.CommitInterval > frequentCommits {
 			continue
 		}
 		if p.Assigned >= partitions(p.Partition.Topic) { // a new group works through its partitions in turn
 			continue
 		}
 		key := BacklogKey{Kind: report.UnconsumedBacklog, Group: p.Group, Topic: p.Partition.Topic}
+		if p.SelfAssigned {
+			key.Kind = report.UnassignedBacklog
+		}
 		if covered[key] == nil {
 			covered[key] = map[int32]bool{}
 		}

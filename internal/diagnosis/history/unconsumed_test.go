@@ -42,3 +42,10 @@ func TestPartitionsThatNoMemberConsumes(t *testing.T) {
 		}
 	}
 }
+
+func TestPartitionsThatAConsumerDoesNotAssignItself(t *testing.T) {
+	p := group.Position{Group: "g", Partition: model.TopicPartition{Topic: "t"}, CommitInterval: time.Second, SelfAssigned: true}
+	if got := fmt.Sprint(FindUnconsumed([]group.Position{p}, func(string) int { return 2 }, 10)); got != "map[{unassigned g t}:[t-1]]" {
+		t.Error(got)
+	}
+}

@@ -52,6 +52,8 @@ const (
 	UploadBacklog BacklogKind = "upload"  // bytes of closed segments that are not in tiered storage
 	// UnconsumedBacklog is the records of the partitions that a consumer group leaves out.
 	UnconsumedBacklog BacklogKind = "unconsumed"
+	// UnassignedBacklog is the same for consumers that assign their own partitions.
+	UnassignedBacklog BacklogKind = "unassigned"
 )
 
 // Backlog is one that keeps growing.

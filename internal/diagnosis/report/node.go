@@ -148,6 +148,18 @@ type ThrottledClient struct {
 	// User and ClientID are the parts of Client.
 	User     string `json:"user,omitempty"`
 	ClientID string `json:"clientId,omitempty"`
+	// History is nil in the reports of releases up to 0.5.
+	History *ThrottleHistory `json:"history,omitempty"`
+}
+
+// BlockingShare is the ThrottledClient.Share from which a quota holds a client back.
+const BlockingShare = 0.1
+
+// ThrottleHistory distinguishes a client that has always run at its quota from one that used to run freely.
+type ThrottleHistory struct {
+	// HeldSeconds is the time since the quota first held the client back, and FreeSeconds how long it had run until then.
+	HeldSeconds int `json:"heldSeconds"`
+	FreeSeconds int `json:"freeSeconds"`
 }
 
 // Leaderless is a replica of an offline partition.

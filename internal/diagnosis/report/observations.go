@@ -63,7 +63,15 @@ type Observations struct {
 	Stalled     []StalledGroup     `json:"stalledGroups,omitempty"`
 	SlowGroups  []SlowGroup        `json:"slowGroups,omitempty"`
 	Assignments []Assignment       `json:"assignments,omitempty"`
+	LongCommits []LongCommit       `json:"longCommits,omitempty"`
+	// Fetchers has the ClientFamily of each recent consumer, sorted. At MaxFetchers it is incomplete.
+	Fetchers []uint32 `json:"fetchers,omitempty"`
+	// UncheckedOffsets counts the committed offsets that the survey of groups omits.
+	UncheckedOffsets int `json:"uncheckedOffsets,omitempty"`
 }
+
+// The limits of Observations.Fetchers, and of each list of groups.
+const MaxFetchers, MaxGroups = 500, 20
 
 // MetadataLog describes a controller's metadata directory.
 type MetadataLog struct {
@@ -285,9 +293,9 @@ type StalledGroup struct {
 	Offset        model.Offset `json:"offset"`
 	Client        string       `json:"client,omitempty"` // its owner; "" if the group has no members
 	Seconds       float64      `json:"seconds"`          // for which records have been waiting, at least
-	CommitSeconds float64      `json:"commitSeconds"`    // the group's commit interval; 0 if unknown
-
-	Host string `json:"host,omitempty"` // of Client
+	CommitSeconds float64      `json:"commitSeconds"`    // the usual time between its commits or advances; 0 if unknown
+	Host          string       `json:"host,omitempty"`   // of Client
+	Family        uint32       `json:"family,omitempty"` // the ClientFamily of Client
 }
 
 // SlowGroup sums up the partitions on which a group's lag keeps growing although it commits.

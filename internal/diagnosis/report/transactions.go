@@ -28,6 +28,14 @@ type OpenTxn struct {
 	Lag    int64     `json:"lag"`              // offsets between the last stable offset and the high watermark
 	Since  time.Time `json:"since"`            // without a Client, only a record's timestamp
 	Client string    `json:"client,omitempty"` // client ID and host
+	// UsualSeconds is the longest transaction that this application has recently committed in the topic; 0 if unknown.
+	UsualSeconds float64 `json:"usualSeconds,omitempty"`
+}
+
+// LongCommit is the longest recently committed transaction of a topic. Its read_committed consumers advance that rarely.
+type LongCommit struct {
+	Topic   string  `json:"topic"`
+	Seconds float64 `json:"seconds"`
 }
 
 // TxnOwner is the coordinator's state of a transaction that includes the partition.
@@ -37,6 +45,7 @@ type TxnOwner struct {
 	Decided   bool      `json:"decided"`
 	Started   time.Time `json:"started"`
 	TimeoutMs int32     `json:"timeoutMs"`
+	Updated   time.Time `json:"updated,omitzero"` // zero from releases up to 0.5
 }
 
 // TxnFacts is what brokers know about a TxnKey.

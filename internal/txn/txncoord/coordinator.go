@@ -60,6 +60,7 @@ type Coordinator struct {
 	stats     counters
 	memory    stateMemory
 	origins   origins
+	durations durations
 	surveys   surveys
 	elections elections
 	partial   partialCommits

@@ -57,7 +57,10 @@ func (c *Coordinator) Origin(id model.ProducerID, tp model.TopicPartition) (Orig
 	return origin, ok
 }
 
-func (c *Coordinator) forgetOrigin(id model.ProducerID, tp model.TopicPartition) {
+func (c *Coordinator) forgetOrigin(id model.ProducerID, tp model.TopicPartition, committed bool) {
+	if origin, known := c.Origin(id, tp); known && committed {
+		c.durations.add(origin, tp.Topic, time.Now())
+	}
 	o := &c.origins
 	o.mu.Lock()
 	defer o.mu.Unlock()

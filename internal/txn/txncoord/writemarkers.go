@@ -32,6 +32,7 @@ type appendedMarker struct {
 	producer model.ProducerID
 	at       partition.Appended
 	err      *error
+	commit   bool
 }
 
 // WriteMarkers appends markers to partitions that this broker leads, and waits for their
@@ -84,7 +85,7 @@ func (w *markerWrite) append(tp model.TopicPartition, m coreio.Marker, now time.
 	b, origin := producer.MarkerBatch(m, now.UnixMilli())
 	at, err := p.AppendAsLeader(b, partition.Append{AcksAll: true, Origin: origin, Epoch: model.NoLeaderEpoch})
 	if *result = err; err == nil {
-		w.appended = append(w.appended, appendedMarker{p, m.ProducerID, at, result})
+		w.appended = append(w.appended, appendedMarker{p, m.ProducerID, at, result, m.Commit})
 		return
 	}
 	var ready purgatory.Ready
@@ -101,7 +102,7 @@ func (w *markerWrite) Ended(r *purgatory.Request) {
 		case purgatory.Lost:
 			*a.err = partition.ErrNotLeader
 		case purgatory.Reached: // before the response, after which the producer can open its next transaction
-			w.c.forgetOrigin(a.producer, a.p.TP())
+			w.c.forgetOrigin(a.producer, a.p.TP(), a.commit)
 		}
 	}
 	w.release()

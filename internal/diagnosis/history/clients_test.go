@@ -1,0 +1,43 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/internal/diagnosis/report"
+)
+
+func TestHistoryOfAThrottledClient(t *testing.T) {
+	client := report.ThrottledClient{Quota: "producer_byte_rate", User: "etl", Share: 0.5}
+	for name, c := range map[string]struct {
+		starts int
+		held   func(second int) bool
+		want   string
+	}{
+		"a loader":              {100, func(s int) bool { return s >= 105 }, "{495 5}"},
+		"it grows into a quota": {0, func(s int) bool { return s >= 500 }, "{100 500}"},
+		"regular bursts":        {0, func(s int) bool { return s%300 == 0 }, "{600 0}"},
+	} {
+		var h Clients
+		for second := 0; second <= 600; second += 5 {
+			flows := map[report.Flow]float64{{Kind: report.Consumed, ClientID: "sink-1", Principal: "User:etl"}: 1,
+				{Kind: report.Produced, Principal: "User:web"}: 1}
+			if second >= c.starts {
+				flows[report.Flow{Kind: report.Produced, Principal: "User:etl"}] = 1
+			}
+			var throttled []report.ThrottledClient
+			if c.held(second) {
+				throttled = append(throttled, client)
+			}
+			h.Add(flows, throttled, time.Unix(int64(second), 0))
+		}
+		if got := fmt.Sprint(*h.Throttling(client, time.Unix(600, 0))); got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+		if got := h.Fetchers(); !slices.Equal(got, []uint32{report.ClientFamily("sink-2")}) {
+			t.Errorf("%s: fetchers %v", name, got)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/internal/group"
+	"tidemark/internal/model"
+)
+
+// Three groups stall on one partition each. A tenth of the others commit rarely, and a tenth have no members.
+func TestThreeStallsAmongManyGroups(t *testing.T) {
+	for _, groups := range []int{400, 6000} {
+		const partitions = 50
+		stalls := []string{"g102", "g203", "g399"}
+		positions, owner := make([]group.Position, 0, groups*partitions), &group.Client{ID: "app"}
+		for g := range groups {
+			p := group.Position{Group: fmt.Sprint("g", g), Owner: owner, CommitInterval: 5 * time.Second}
+			switch g % 10 {
+			case 0:
+				p.CommitInterval = 5 * time.Minute
+			case 1:
+				p.Owner = nil
+			}
+			for p.Partition.Partition = range partitions {
+				positions = append(positions, p)
+			}
+		}
+		var h GroupLag
+		var now time.Time
+		for survey := range model.Offset(3) {
+			ends := HighWatermarks{}
+			for i := range positions {
+				p := &positions[i]
+				if i/partitions%10 > 1 && (p.Partition.Partition != 7 || !slices.Contains(stalls, p.Group)) {
+					p.Offset = 100 * survey
+				}
+				ends[p.Partition] = 100*survey + 20
+			}
+			now = time.Unix(10*int64(survey), 0)
+			h.Add(positions, ends, now)
+		}
+		lookups := 0
+		got := h.Stalled(func(string, model.TopicPartition) model.Offset { lookups++; return 0 }, now)
+		for i, want := range stalls {
+			if g := got[i]; g.Group != want || g.Partition != 7 || g.Seconds != 20 || lookups > 2*groupsReported*partitions {
+				t.Errorf("%d groups: %+v after %d lookups, want %s", groups, g, lookups, want)
+			}
+		}
+	}
+}
+
+func TestRhythmOfAGroupThatRepeatsItsCommits(t *testing.T) {
+	for name, c := range map[string]struct {
+		advances []int // seconds
+		want     float64
+	}{
+		"it flushes every five minutes": {[]int{300, 600}, 290},
+		"it has stalled once":           {[]int{10, 600}, 5},
+	} {
+		var h GroupLag
+		p := group.Position{Group: "g", Owner: &group.Client{}, CommitInterval: 5 * time.Second}
+		for second := 0; second <= 700; second += 10 {
+			if slices.Contains(c.advances, second) {
+				p.Offset = model.Offset(second)
+			}
+			h.Add([]group.Position{p}, HighWatermarks{{}: model.Offset(second + 1)}, time.Unix(int64(second), 0))
+		}
+		got := h.Stalled(func(string, model.TopicPartition) model.Offset { return p.Offset }, time.Unix(700, 0))
+		if got[0].CommitSeconds != c.want {
+			t.Errorf("%s: %+v, want an interval of %v", name, got, c.want)
+		}
+	}
+}

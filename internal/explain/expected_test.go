@@ -1,0 +1,121 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/diagnosis/report"
+)
+
+// alerts reports whether an answer has a finding that fires an alert or opens an incident.
+func alerts(a Answer) bool {
+	return slices.ContainsFunc(a.Findings, func(f Finding) bool { return f.Severity != Note || f.AffectsClients || len(f.Harm) > 0 })
+}
+
+func TestTransactionIsJudgedByItsProducer(t *testing.T) {
+	for name, c := range map[string]struct {
+		age, usual, decidedAgo int
+		alerts, abort          bool
+	}{
+		"a commit every minute":        {age: 61, usual: 60},
+		"a late checkpoint":            {age: 150, usual: 60},
+		"the first transaction":        {age: 300},
+		"just committed":               {age: 61, usual: 60, decidedAgo: 1},
+		"the marker is stuck":          {age: 80, usual: 60, decidedAgo: 20, alerts: true},
+		"the sink has crashed":         {age: 180, usual: 60, alerts: true, abort: true},
+		"a fast producer has stopped":  {age: 20, usual: 1, alerts: true, abort: true},
+		"no history, near the timeout": {age: 700, alerts: true},
+	} {
+		e := observedCluster()
+		q := inquiry{Evidence: e}
+		owner := &report.TxnOwner{ID: "sink", Started: q.secondsAgo(c.age), TimeoutMs: 900_000, Decided: c.decidedAgo > 0,
+			Updated: q.secondsAgo(c.decidedAgo)}
+		e.Transactions = []BlockingTxn{{OpenTxn: report.OpenTxn{TxnKey: report.TxnKey{Topic: "t"}, UsualSeconds: float64(c.usual)},
+			TxnFacts: report.TxnFacts{Owner: owner, Groups: []string{"g"}}}}
+		a := Explain(e, Scope{})
+		if f := a.Findings[0]; alerts(a) != c.alerts || strings.Contains(f.Advice+f.Command, "abort") != c.abort {
+			t.Errorf("%s: %+v", name, f)
+		}
+	}
+}
+
+func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
+	for name, c := range map[string]struct {
+		free, held, changedAgo int
+		old                    string
+		delayMs                int64
+		alerts                 bool
+	}{
+		"a loader at its quota":       {free: 5, held: 600},
+		"set before the loader began": {free: 5, held: 60, changedAgo: 70},
+		"raised for the loader":       {free: 5, held: 600, changedAgo: 70, old: "10"},
+		"lowered for the loader":      {free: 5, held: 6000, changedAgo: 70, old: "1000", alerts: true},
+		"set for a running client":    {free: 20, held: 10, changedAgo: 15, alerts: true},
+		"the client has grown":        {free: 3000, held: 700, alerts: true},
+		"that was long ago":           {free: 3000, held: 2000},
+		"requests time out":           {held: 6000, delayMs: 40_000, alerts: true},
+	} {
+		e := observedCluster()
+		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", Quota: "producer_byte_rate", Share: 0.9,
+			DelayMs: cmp.Or(c.delayMs, 2000), History: &report.ThrottleHistory{FreeSeconds: c.free, HeldSeconds: c.held}}}
+		e.Others = []Change{{Kind: report.QuotaChanged, Setting: "producer_byte_rate", ClientID: "app", Old: c.old, New: "100",
+			At: (&inquiry{Evidence: e}).secondsAgo(c.changedAgo)}}
+		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) != c.alerts {
+			t.Errorf("%s: %+v", name, a.Findings)
+		}
+	}
+}
+
+func TestGroupIsJudgedByItsRhythm(t *testing.T) {
+	for name, c := range map[string]struct {
+		waited, interval, transactions float64
+		fetches, alerts                bool
+	}{
+		"a commit every five minutes":       {waited: 310, interval: 300, fetches: true},
+		"before its second commit":          {waited: 310, fetches: true},
+		"it misses a commit":                {waited: 610, interval: 300, fetches: true},
+		"it misses three":                   {waited: 910, interval: 300, fetches: true, alerts: true},
+		"it polls every five minutes":       {waited: 310, interval: 300},
+		"it has stopped fetching":           {waited: 460, interval: 300, alerts: true},
+		"one commit, and no fetch":          {waited: 110, alerts: true},
+		"it fetches, and stops committing":  {waited: 20, interval: 5, fetches: true, alerts: true},
+		"a long transaction has just ended": {waited: 65, interval: 5, transactions: 60, fetches: true},
+		"it stays behind that transaction":  {waited: 90, interval: 5, transactions: 60, alerts: true},
+	} {
+		e := observedCluster()
+		e.Nodes[2].Stalled = []report.StalledGroup{{Group: "g", Topic: "t", Client: "c", Family: 7, Seconds: c.waited,
+			CommitSeconds: c.interval, Lag: 900}}
+		e.Nodes[1].LongCommits = []report.LongCommit{{Topic: "t", Seconds: c.transactions}}
+		if c.fetches {
+			e.Nodes[1].Fetchers = []uint32{7}
+		}
+		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
+			t.Errorf("%s: %+v", name, a.Findings)
+		}
+	}
+}
+
+func TestPartialSurveyOfGroupsIsReported(t *testing.T) {
+	e := observedCluster()
+	e.Nodes[1].UncheckedOffsets = 70
+	e.stallsOn(1)
+	e.Nodes[2].Stalled = slices.Repeat(e.Nodes[2].Stalled, report.MaxGroups)
+	if got := fmt.Sprint(Explain(e, Scope{}).Unknown); !strings.Contains(got, "not check 70") || !strings.Contains(got, "only 20") {
+		t.Error(got)
+	}
+}
+
+func TestSelfAssignedConsumerMissesAddedPartitions(t *testing.T) {
+	for topic, want := range map[string]bool{"t": true, "other": false} {
+		e := observedCluster()
+		e.Nodes[2].Backlogs = []report.Backlog{{Kind: report.UnassignedBacklog, Group: "g", Topic: "t", Grown: 50, Seconds: 40}}
+		e.Others = []Change{{Kind: report.PartitionsAdded, Of: OfTopicNamed(topic), At: e.At.Add(-time.Minute)}}
+		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) != want || a.Findings[0].Risk == want {
+			t.Errorf("partitions were added to %s: %+v", topic, a.Findings)
+		}
+	}
+}
