@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/budget"
 	"tidemark/internal/diagnosis/incident"
 	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/environ"
 	"tidemark/internal/explain"
 	"tidemark/internal/journal"
 	"tidemark/internal/legible"
@@ -108,8 +109,8 @@ const lastDefaultPort = 9699
 
 // Listen opens the HTTP listener. A busy configured address is an error; a busy
 // default moves to the next free port, up to 9699, and moved is true.
-func Listen(addr string, configured bool) (l net.Listener, moved bool, err error) {
-	l, err = net.Listen("tcp", addr)
+func Listen(env environ.Env, addr string, configured bool) (l net.Listener, moved bool, err error) {
+	l, err = env.Listen(addr)
 	if err == nil || configured || !errors.Is(err, syscall.EADDRINUSE) {
 		return l, false, err
 	}
@@ -119,7 +120,7 @@ func Listen(addr string, configured bool) (l net.Listener, moved bool, err error
 		return nil, false, err
 	}
 	for p := first + 1; p <= lastDefaultPort; p++ {
-		if l, err := net.Listen("tcp", net.JoinHostPort(host, fmt.Sprint(p))); err == nil {
+		if l, err := env.Listen(net.JoinHostPort(host, fmt.Sprint(p))); err == nil {
 			return l, true, nil
 		}
 	}

@@ -3,21 +3,20 @@ package audit
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
+	"tidemark/internal/environ"
 	"tidemark/internal/model"
 )
 
 // Options configure a Log.
 type Options struct {
+	Env  environ.Env
 	Dir  string // tidemark.state.dir
 	Node model.BrokerID
 	Log  *slog.Logger
@@ -64,11 +63,11 @@ func Open(o Options) *Log {
 	l.routine, l.rejected = newStream(l, "routine", othersBytes), newStream(l, "rejected", othersBytes)
 	l.written = later(l.changes.files.Modified(), l.unprivileged.files.Modified())
 	_, _ = l.changes.scan(time.Now().Add(-recentAge), func(r *Record) { l.remember(*r) })
-	marker, err := os.OpenFile(filepath.Join(o.Dir, openMarker), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
-	if err == nil {
-		_ = marker.Close()
-	} else if errors.Is(err, fs.ErrExist) {
+	marker := filepath.Join(o.Dir, openMarker)
+	if _, err := o.Env.FS().Stat(marker); err == nil {
 		l.changes.add(l.gap("the node did not shut down cleanly, so requests that were in progress may be missing"))
+	} else if f, err := o.Env.FS().Create(marker); err == nil {
+		_ = f.Close()
 	}
 	return l
 }
@@ -150,6 +149,7 @@ func (l *Log) Close(clean bool) {
 	}
 	l.stop()
 	if clean && ctx.Err() == nil && l.changes.unwritten.Load()+l.unprivileged.unwritten.Load() == 0 {
-		_ = os.Remove(filepath.Join(l.o.Dir, openMarker)) // if it stays, a gap is reported in error
+		fsys := l.o.Env.FS()
+		_ = fsys.Remove(filepath.Join(l.o.Dir, openMarker)) // if it stays, a gap is reported in error
 	}
 }

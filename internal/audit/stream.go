@@ -26,7 +26,7 @@ type stream struct {
 }
 
 func newStream(l *Log, name string, maxBytes int64) *stream {
-	s := &stream{log: l, name: name, files: journal.NewStore(l.o.Dir, "audit-"+name, maxBytes, appendLine)}
+	s := &stream{log: l, name: name, files: journal.NewStore(l.o.Env, l.o.Dir, "audit-"+name, maxBytes, appendLine)}
 	s.toDisk.drain, s.toLogger.drain = s.store, s.print
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/auth/transport"
 	"tidemark/internal/broker"
 	"tidemark/internal/controller"
+	"tidemark/internal/environ"
 	"tidemark/internal/fetcher"
 	"tidemark/internal/group"
 	"tidemark/internal/model"
@@ -24,6 +25,9 @@ import (
 
 // Config is everything that one node needs to know before it starts.
 type Config struct {
+	// Env is where the paths and addresses below lead. Load leaves the operating system; tests replace it.
+	Env environ.Env
+
 	NodeID                  model.BrokerID
 	Broker, Controller      bool // process.roles
 	Listeners               []Listener

@@ -46,7 +46,7 @@ func (c *Config) MirrorPeer(s mirror.Settings) (peer.Options, error) {
 	if err != nil {
 		return peer.Options{}, err
 	}
-	o := peer.Options{ClientID: client.ID}
+	o := peer.Options{Env: c.Env, ClientID: client.ID}
 	if client.Protocol.SASL() {
 		o.Login = client.Login.Peer()
 	}

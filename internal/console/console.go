@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/audit"
 	"tidemark/internal/budget"
+	"tidemark/internal/environ"
 	"tidemark/internal/model"
 	"tidemark/internal/serde"
 	"tidemark/internal/status"
@@ -42,6 +43,8 @@ type Options struct {
 
 // Broker is the local listener that users authenticate on.
 type Broker struct {
+	Env environ.Env
+
 	Bound, Advertised string   // host:port
 	Mechanisms        []string // SASL mechanisms, if any
 	ClientAuth        string   // ssl.client.auth

@@ -92,14 +92,14 @@ const (
 
 // client returns a Kafka client with the user's identity. dialed is called with each local address. // invariant 1
 func (b *Broker) client(id identity, dialed func(net.Addr), more ...kgo.Opt) (*kgo.Client, error) {
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		target := addr
 		if addr == b.Advertised { // which need not be reachable from inside a container
 			target = b.Bound
 		}
-		nc, err := new(net.Dialer).DialContext(ctx, network, target)
+		nc, err := b.Env.Dial(ctx, target)
 		if err != nil {
 			return nil, err
 		}

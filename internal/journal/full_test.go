@@ -1,12 +1,12 @@
 package journal
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"tidemark/internal/environ"
 	"tidemark/internal/vfs"
 )
 
@@ -14,7 +14,7 @@ import (
 // and has what comes later.
 func TestJournalGoesOnAfterAFullDisk(t *testing.T) {
 	dir := t.TempDir()
-	s, _, err := openStore(dir, 1<<20, 100)
+	s, _, err := openStore(environ.Env{}, dir, 1<<20, 100)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestJournalGoesOnAfterAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := s.f
-	if s.f, err = os.OpenFile("/dev/full", os.O_WRONLY, 0); err != nil {
+	if s.f, err = vfs.OS.Open("/dev/full"); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.append(event(2)); !vfs.IsNoSpace(err) {
@@ -37,7 +37,7 @@ func TestJournalGoesOnAfterAFullDisk(t *testing.T) {
 	if err := s.close(); err != nil {
 		t.Fatal(err)
 	}
-	got, _, err := readEvents(filepath.Join(dir, currentName), 100)
+	got, _, err := readEvents(environ.Env{}, filepath.Join(dir, currentName), 100)
 	if err != nil || len(got) != 2 || got[0].Seq != 1 || got[1].Seq != 3 {
 		t.Errorf("%v %+v", err, got)
 	}

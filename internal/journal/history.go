@@ -15,7 +15,7 @@ func (j *Journal) History(since time.Time, most int, want func(*Event) bool) ([]
 	var all []Event
 	if j.o.Dir != "" {
 		for _, name := range []string{olderName, currentName} {
-			part, _, err := readEvents(filepath.Join(j.o.Dir, name), historyLines)
+			part, _, err := readEvents(j.o.Env, filepath.Join(j.o.Dir, name), historyLines)
 			if err != nil {
 				return nil, err
 			}

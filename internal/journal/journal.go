@@ -9,12 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/environ"
 	"tidemark/internal/model"
 	"tidemark/internal/vfs"
 )
 
 // Options configures a Journal; the zero value of a field takes its default.
 type Options struct {
+	Env      environ.Env
 	Dir      string // tidemark.state.dir; "" keeps events in memory only
 	Node     model.BrokerID
 	RingSize int   // events kept in memory; 1024
@@ -71,7 +73,7 @@ func Open(o Options) (*Journal, error) {
 	j.mu.subs = make(map[*Subscription]struct{})
 	j.mu.next, j.mu.oldest = 1, 1
 	if o.Dir != "" { // before run, which owns the files from then on
-		s, old, err := openStore(o.Dir, o.MaxBytes, o.RingSize)
+		s, old, err := openStore(o.Env, o.Dir, o.MaxBytes, o.RingSize)
 		if err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/environ"
 	"tidemark/internal/model"
 )
 
@@ -101,7 +102,7 @@ func TestOnlyTheEndIsRead(t *testing.T) {
 		if err := os.WriteFile(name, append(slices.Clone(text), `{"seq":9`...), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		got, whole, err := readEvents(name, c.n)
+		got, whole, err := readEvents(environ.Env{}, name, c.n)
 		if err != nil || len(got) != c.want || whole != int64(len(text)) {
 			t.Fatalf("%+v: %d events, %d bytes of %d (%v)", c, len(got), whole, len(text), err)
 		}

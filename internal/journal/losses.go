@@ -18,7 +18,7 @@ func (e *Event) IsLoss() bool {
 
 // restoreLosses follows restore, which has found only the newest events.
 func (j *Journal) restoreLosses() error {
-	stored, _, err := readEvents(filepath.Join(j.o.Dir, lossesName), 2*RetainedMax)
+	stored, _, err := readEvents(j.o.Env, filepath.Join(j.o.Dir, lossesName), 2*RetainedMax)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (w *writer) saveLosses(j *Journal) {
 			lines = appendLine(lines, &e)
 		}
 	}
-	err := vfs.WriteFileAtomic(vfs.OS, filepath.Join(j.o.Dir, lossesName), lines)
+	err := vfs.WriteFileAtomic(j.o.Env.FS(), filepath.Join(j.o.Dir, lossesName), lines)
 	if err != nil {
 		j.unsavedLosses.Store(true)
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"tidemark/internal/environ"
 )
 
 // stuck is a log writer that blocks on the first line.
@@ -45,7 +47,7 @@ func TestDroppedEventsAreReported(t *testing.T) {
 	if err := j.Close(); err != nil {
 		t.Fatal(err)
 	}
-	got, _, err := readEvents(filepath.Join(dir, currentName), 2)
+	got, _, err := readEvents(environ.Env{}, filepath.Join(dir, currentName), 2)
 	if err != nil || len(got) != 2 {
 		t.Fatal(err, got)
 	}

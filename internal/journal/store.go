@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
+
+	"tidemark/internal/environ"
+	"tidemark/internal/vfs"
 )
 
 const (
@@ -22,11 +24,12 @@ const (
 // Store appends lines to the current file and turns it into the older one
 // when it has half the allowed size. It has one writer at a time.
 type Store[T any] struct {
+	env            environ.Env
 	current, older string
 	encode         func([]byte, *T) []byte
 
 	half int64
-	f    *os.File
+	f    vfs.File
 	size int64
 	buf  []byte // lines to be written with one call
 }
@@ -35,19 +38,19 @@ type Store[T any] struct {
 const flushAt = 64 << 10
 
 // openStore also returns the newest events, at most n of them.
-func openStore(dir string, maxBytes int64, n int) (*Store[Event], []Event, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+func openStore(env environ.Env, dir string, maxBytes int64, n int) (*Store[Event], []Event, error) {
+	if err := env.FS().MkdirAll(dir); err != nil {
 		return nil, nil, fmt.Errorf("journal: %w", err)
 	}
-	cur, whole, err := readEvents(filepath.Join(dir, currentName), n)
+	cur, whole, err := readEvents(env, filepath.Join(dir, currentName), n)
 	if err != nil {
 		return nil, nil, err
 	}
-	old, _, err := readEvents(filepath.Join(dir, olderName), n-len(cur))
+	old, _, err := readEvents(env, filepath.Join(dir, olderName), n-len(cur))
 	if err != nil {
 		return nil, nil, err
 	}
-	s := NewStore(dir, storeName, maxBytes, appendLine)
+	s := NewStore(env, dir, storeName, maxBytes, appendLine)
 	if err := s.open(); err != nil {
 		return nil, nil, err
 	}
@@ -59,7 +62,7 @@ func openStore(dir string, maxBytes int64, n int) (*Store[Event], []Event, error
 }
 
 func (s *Store[T]) open() error {
-	f, err := os.OpenFile(s.current, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
+	f, err := s.env.FS().OpenOrCreate(s.current)
 	if err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
@@ -102,7 +105,10 @@ func (s *Store[T]) flush() error {
 	if len(s.buf) == 0 {
 		return nil
 	}
-	n, err := s.f.Write(s.buf)
+	if size, err := s.f.Size(); err == nil { // a rotation may have failed, or an operator may have emptied the file
+		s.size = size
+	}
+	n, err := s.f.WriteAt(s.buf, s.size)
 	if err != nil && s.f.Truncate(s.size) == nil { // the next line would join a torn one
 		n = 0
 	}
@@ -123,7 +129,8 @@ func (s *Store[T]) rotate() error {
 	if err := f.Close(); err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
-	if err := os.Rename(s.current, s.older); err != nil {
+	fsys := s.env.FS()
+	if err := fsys.Rename(s.current, s.older); err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
 	return s.open()
@@ -137,8 +144,8 @@ func (s *Store[T]) close() error {
 }
 
 // readEvents returns the last n events of one file and the length of its whole lines.
-func readEvents(name string, n int) (out []Event, whole int64, err error) {
-	f, err := os.Open(name)
+func readEvents(env environ.Env, name string, n int) (out []Event, whole int64, err error) {
+	f, err := env.ReadOnly().Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, nil
 	}
@@ -169,8 +176,8 @@ func readEvents(name string, n int) (out []Event, whole int64, err error) {
 
 // lastLines returns where the last n whole lines of a file begin and end. It
 // reads from the end on: the rest of the file costs a start nothing.
-func lastLines(f *os.File, n int) (from, end int64, err error) {
-	pos, err := f.Seek(0, io.SeekEnd)
+func lastLines(f vfs.File, n int) (from, end int64, err error) {
+	pos, err := f.Size()
 	if err != nil {
 		return 0, 0, err
 	}

@@ -5,17 +5,19 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"tidemark/internal/environ"
+	"tidemark/internal/vfs"
 )
 
 // NewStore returns the store of NAME.jsonl and NAME.1.jsonl in dir, which together have at most maxBytes.
 // encode appends one line with its line break. No file is open between calls.
-func NewStore[T any](dir, name string, maxBytes int64, encode func([]byte, *T) []byte) *Store[T] {
+func NewStore[T any](env environ.Env, dir, name string, maxBytes int64, encode func([]byte, *T) []byte) *Store[T] {
 	base := filepath.Join(dir, name)
-	return &Store[T]{current: base + ".jsonl", older: base + ".1.jsonl", half: maxBytes / 2, encode: encode}
+	return &Store[T]{env: env, current: base + ".jsonl", older: base + ".1.jsonl", half: maxBytes / 2, encode: encode}
 }
 
 // Write appends entries and syncs them.
@@ -38,11 +40,11 @@ func (s *Store[T]) Write(entries []T) (err error) {
 
 // Modified returns the time of the last write, or zero if there was none.
 func (s *Store[T]) Modified() time.Time {
-	info, err := os.Stat(s.current)
+	info, err := s.env.FS().Stat(s.current)
 	if err != nil {
 		return time.Time{}
 	}
-	return info.ModTime()
+	return info.ModTime
 }
 
 // scannedLineMax is the length above which Scan passes a line in pieces, which do not decode.
@@ -52,27 +54,35 @@ const scannedLineMax = 128 << 10
 // the lines of the older file. line is valid only during the call. It may run concurrently with Write.
 func (s *Store[T]) Scan(since time.Time, visit func(line []byte, rotated bool)) error {
 	// In this order, a rotation in between repeats a file instead of hiding one.
-	current, errCurrent := os.Open(s.current)
-	older, errOlder := os.Open(s.older)
+	current, errCurrent := s.openIfWritten(s.current, since)
+	older, errOlder := s.openIfWritten(s.older, since)
 	if errOlder == nil {
-		errOlder = scanFile(older, since, func(line []byte) { visit(line, true) })
+		errOlder = scanFile(older, func(line []byte) { visit(line, true) })
 	}
 	if errCurrent == nil {
-		errCurrent = scanFile(current, since, func(line []byte) { visit(line, false) })
+		errCurrent = scanFile(current, func(line []byte) { visit(line, false) })
 	}
 	absent := func(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 	return errors.Join(slices.DeleteFunc([]error{errOlder, errCurrent}, absent)...)
 }
 
-// scanFile closes f.
-func scanFile(f *os.File, since time.Time, visit func(line []byte)) error {
-	defer f.Close()
+// openIfWritten treats a file that was last written long before since as absent.
+func (s *Store[T]) openIfWritten(name string, since time.Time) (vfs.File, error) {
 	const clockSkew = 10 * time.Minute // between the file system and the times in the entries
-	info, err := f.Stat()
-	if err != nil || info.ModTime().Add(clockSkew).Before(since) {
+	if info, err := s.env.FS().Stat(name); err == nil && info.ModTime.Add(clockSkew).Before(since) {
+		return nil, fs.ErrNotExist
+	}
+	return s.env.ReadOnly().Open(name)
+}
+
+// scanFile closes f.
+func scanFile(f vfs.File, visit func(line []byte)) error {
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
 		return err
 	}
-	r := bufio.NewReaderSize(f, int(min(info.Size(), scannedLineMax)))
+	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), int(min(size, scannedLineMax)))
 	for {
 		line, _, err := r.ReadLine()
 		if err == io.EOF {

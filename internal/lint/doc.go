@@ -20,4 +20,5 @@
 //  8. size: functions of at most 120 lines, unless marked `// flat switch`.
 //  9. width: lines of less than 140 columns, a tab being 4.
 //  10. links: a link in a document leads to a file that exists.
+//  11. environment: a node reaches files and the network only through its environ.Env.
 package lint

@@ -43,6 +43,8 @@ func TestPlantedViolations(t *testing.T) {
 		{"kmsg in the engine", "internal/partition/x.go", `package partition; import _ "github.com/twmb/franz-go/pkg/kmsg"`, "kmsg"},
 		{"template", "internal/diagnosis/bundle/x.go", `package bundle; import _ "html/template"`, "templates"},
 		{"cobra template", "internal/cli/x.go", `package cli; func f() { c.SetHelpTemplate("") }`, "templates"},
+		{"global file system", "internal/node/x.go", `package node; var _ = vfs.OS`, "environment"},
+		{"global network", "internal/status/x.go", `package status; var _ net.Dialer`, "environment"},
 		{"bucket package", "internal/broker/util/x.go", `package util`, "names"},
 		{"sleep in a test", "internal/api/x_test.go", `package api; import "time"; var _ = time.Sleep`, "sleep"},
 		{"private level", "test/e2e/x_test.go", `package e2e; var long = os.Getenv("TIDEMARK_LONG") != ""`, "level"},

@@ -24,7 +24,7 @@ var sameLayer = map[string][]string{
 	"group": {"metadata", "mirror", "share/sharestate", "share/shareconfig"}, "share/shareconfig": {"metadata"},
 	"share/sharecoord": {"purgatory", "partition", "corehost"}, "api/sharestate": {"api"},
 	"share": {"share/sharestate", "share/shareconfig"}, "share/sharefetch": {"purgatory", "partition"}, "api/share": {"api"},
-	"commitlog": {"vfs"}, "lostfound": {"vfs"}, "wire": {"vfs"}, "peer": {"wire"},
+	"commitlog": {"vfs"}, "lostfound": {"vfs"}, "wire": {"vfs"}, "peer": {"wire", "environ"}, "environ": {"vfs"},
 	"purgatory": {"journal"}, "session": {"journal"},
 	"partition":   {"journal", "purgatory", "session"},
 	"fetcher":     {"journal", "purgatory", "session", "partition"},
@@ -76,6 +76,7 @@ func Check(files []*File) []Violation {
 		out = append(out, checkRoles(f)...)
 		out = append(out, checkKmsg(f)...)
 		out = append(out, checkTemplates(f)...)
+		out = append(out, checkEnvironment(f)...)
 		out = append(out, checkNames(f)...)
 		out = append(out, checkSleep(f)...)
 		out = append(out, checkLevels(f)...)

@@ -33,7 +33,7 @@ func TestAddScram(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	dir := t.TempDir()
-	if err := writeBatches(filepath.Join(dir, bootstrapCheckpoint), metadata.WriteSnapshot(img, 0, 1)); err != nil {
+	if err := writeBatches(vfs.OS, filepath.Join(dir, bootstrapCheckpoint), metadata.WriteSnapshot(img, 0, 1)); err != nil {
 		t.Fatal(err)
 	}
 	boot, ok, err := readCheckpoint(vfs.OS, filepath.Join(dir, bootstrapCheckpoint))

@@ -12,7 +12,6 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/quorum"
-	"tidemark/internal/vfs"
 )
 
 // Adoption describes a metadata log written by another controller, such as Apache Kafka's, and the
@@ -43,7 +42,7 @@ func Adopt(ctx context.Context, c *config.Config, execute bool) (Adoption, error
 	}
 	defer s.close()
 	a.ClusterID = s.cluster
-	l, err := quorum.ReadLegacy(vfs.OS, a.Directory)
+	l, err := quorum.ReadLegacy(c.Env.FS(), a.Directory)
 	if errors.Is(err, quorum.ErrUnfinished) {
 		return a, fmt.Errorf("%w. Restart the controller that wrote the log to repair it, then shut it down cleanly", err)
 	}

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
 	"tidemark/internal/config"
+	"tidemark/internal/environ"
 	"tidemark/internal/observer"
-	"tidemark/internal/vfs"
 )
 
 // identify runs the preflight and reads the identity of the log directories. It formats them if CLUSTER_ID is set or
@@ -18,7 +19,7 @@ import (
 // that may already exist: only a sole controller, or explicitly listed ones, bootstrap one.
 func (n *Node) identify(ctx context.Context) (err error) {
 	c := n.o.Config
-	in := inspect(n.o, vfs.ReadOnly, false)
+	in := inspect(n.o, c.Env.ReadOnly(), false)
 	if err := errors.Join(inUse(c), errors.Join(in.Problems...)); err != nil {
 		return err
 	}
@@ -31,14 +32,14 @@ func (n *Node) identify(ctx context.Context) (err error) {
 		if err := n.formatAtStart(); err != nil {
 			return err
 		}
-		if n.id, err = readIdentity(vfs.OS, c, n.o); err != nil {
+		if n.id, err = readIdentity(c.Env.FS(), c, n.o); err != nil {
 			return err
 		}
 	}
 	for _, warning := range in.Warnings {
 		n.o.Log.Warn(warning)
 	}
-	if err = n.id.complete(); err == nil && in.LostReplicas {
+	if err = n.id.complete(c.Env.FS()); err == nil && in.LostReplicas {
 		err = forgetCleanShutdown(c)
 	}
 	if id := c.Image.ClusterID; err == nil && id != "" && id != config.DefaultClusterID && id != n.id.cluster {
@@ -109,17 +110,17 @@ func isSoleController(c *config.Config) (bool, error) {
 	if host == l.AdvertisedHost {
 		return true, nil
 	}
-	return isThisMachine(host)
+	return isThisMachine(c.Env, host)
 }
 
 const lookupLimit = 10 * time.Second
 
 // isThisMachine reports whether host resolves to a local address. A container's external name often
 // differs from its hostname.
-func isThisMachine(host string) (bool, error) {
+func isThisMachine(env environ.Env, host string) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupLimit)
 	defer cancel()
-	addrs, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	addrs, err := env.LookupHost(ctx, host)
 	if err != nil {
 		return false, fmt.Errorf("cannot resolve %s from controller.quorum.bootstrap.servers to determine whether this node "+
 			"should bootstrap the cluster: %w", host, err)
@@ -128,10 +129,12 @@ func isThisMachine(host string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return slices.ContainsFunc(addrs, func(a net.IPAddr) bool {
-		return a.IP.IsLoopback() || slices.ContainsFunc(own, func(o net.Addr) bool {
+	return slices.ContainsFunc(addrs, func(addr string) bool {
+		parsed, _ := netip.ParseAddr(addr) // the resolver returns valid addresses
+		ip := net.IP(parsed.AsSlice())
+		return ip.IsLoopback() || slices.ContainsFunc(own, func(o net.Addr) bool {
 			n, ok := o.(*net.IPNet)
-			return ok && n.IP.Equal(a.IP)
+			return ok && n.IP.Equal(ip)
 		})
 	}), nil
 }

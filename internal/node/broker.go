@@ -47,7 +47,6 @@ import (
 	"tidemark/internal/throttle"
 	"tidemark/internal/tier/remotelog"
 	"tidemark/internal/txn/txncoord"
-	"tidemark/internal/vfs"
 )
 
 // brokers is the broker role of a node: its replicas, its place in the cluster
@@ -119,7 +118,7 @@ func openBrokers(o Options, id identity, events *status.Tally, requests *server.
 		Settings: c.Fetchers, ConnectionLost: b.dial.sockets.CloseSilent,
 		LeaderLost: func(id model.BrokerID) { b.broker.LeaderLost(id) },
 	})
-	attic, err := lostfound.Open(vfs.OS, filepath.Join(c.StateDir, lostfound.DirName), c.LostFoundMaxBytes)
+	attic, err := lostfound.Open(c.Env.FS(), filepath.Join(c.StateDir, lostfound.DirName), c.LostFoundMaxBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +220,7 @@ func (b *brokers) openObserver(o Options, id identity, events *status.Tally, own
 			Dial:         o.dial.metadataPeer(c),
 		})
 		cfg.Source, cfg.Store, cfg.Saved = b.remote, store, saved
-		cfg.HasReplicas = preflightNode(vfs.ReadOnly, c, id).HasReplicas
+		cfg.HasReplicas = preflightNode(c.Env.ReadOnly(), c, id).HasReplicas
 	}
 	var err error
 	b.observer, err = observer.New(cfg)

@@ -18,7 +18,6 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
 	"tidemark/internal/trustedtime"
-	"tidemark/internal/vfs"
 )
 
 // clockPeers tells the clock watch which nodes there are and how to reach them.
@@ -51,7 +50,7 @@ func (n *Node) openClock() *clockwatch.Watch {
 		return n.quorum.Load().Image()
 	}}
 	// Not through the reserve, whose writes wait on a full disk: the watch must go on sampling.
-	return clockwatch.New(clockwatch.Config{Self: c.NodeID, Cluster: p.cluster, Ask: p.ask, FS: vfs.OS, StateDir: c.StateDir,
+	return clockwatch.New(clockwatch.Config{Self: c.NodeID, Cluster: p.cluster, Ask: p.ask, FS: c.Env.FS(), StateDir: c.StateDir,
 		Log: n.o.Log.With("logger", "clock")})
 }
 

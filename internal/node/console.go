@@ -27,7 +27,7 @@ func (n *Node) openConsole() *console.Console {
 	o.Authorization, o.Attempts, o.Budget = c.HTTP.Authorization, &n.attempts, n.o.budget
 	o.BatchBytes, _ = strconv.ParseInt(cmp.Or(c.Topics.Defaults["max.message.bytes"], "1048588"), 10, 64) // was validated
 	if c.Broker {
-		o.Broker = &console.Broker{Serving: n.serving, Bound: l.Bind(),
+		o.Broker = &console.Broker{Env: c.Env, Serving: n.serving, Bound: l.Bind(),
 			Advertised: net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(l.AdvertisedPort)), ClientAuth: c.ClientAuth(l),
 			Authorizer: func() api.Authorizer { return n.brk.authorizer }, PrincipalOf: n.principalOf}
 		for _, m := range c.Logins[l.Name].Mechanisms {

@@ -73,17 +73,17 @@ func readIdentity(fsys vfs.FS, c *config.Config, o Options) (identity, error) {
 }
 
 // complete assigns an ID to each directory that Apache Kafka formatted before 3.7.
-func (id identity) complete() error {
+func (id identity) complete(fsys vfs.FS) error {
 	for dir, old := range id.dirs {
 		if !old.IsReserved() {
 			continue
 		}
-		m, _, err := commitlog.ReadMetaProperties(vfs.OS, dir)
+		m, _, err := commitlog.ReadMetaProperties(fsys, dir)
 		if err != nil {
 			return err
 		}
 		m.ClusterID, m.DirectoryID = id.cluster, RandomUUID()
-		if err := commitlog.WriteMetaProperties(vfs.OS, dir, m); err != nil {
+		if err := commitlog.WriteMetaProperties(fsys, dir, m); err != nil {
 			return err
 		}
 		id.dirs[dir] = m.DirectoryID
@@ -137,13 +137,13 @@ func lockDirs(c *config.Config) (*lockedDirs, error) {
 		files = append(files, filepath.Join(c.MetadataDir, commitlog.LockName))
 	}
 	if c.Controller {
-		if err := vfs.OS.MkdirAll(metadataPath(c)); err != nil {
+		if err := c.Env.FS().MkdirAll(metadataPath(c)); err != nil {
 			return nil, err
 		}
 		files = append(files, filepath.Join(metadataPath(c), commitlog.LockName))
 	}
 	for _, name := range files {
-		lock, err := vfs.OS.Lock(name)
+		lock, err := c.Env.FS().Lock(name)
 		if err != nil {
 			_ = l.Close()
 			return nil, fmt.Errorf("%s is in use by another process, or can't be locked: %w", filepath.Dir(name), err)

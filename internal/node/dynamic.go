@@ -59,7 +59,7 @@ func (d *dynamic) limit(n config.Network) {
 		return
 	}
 	d.now = n
-	gate, err := gateLimits(n, d.c.Quotas.Clients)
+	gate, err := gateLimits(d.c.Env, n, d.c.Quotas.Clients)
 	if err != nil {
 		d.log.Warn("failed to update connection limits; keeping the previous limits", "err", err)
 		return

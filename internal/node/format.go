@@ -182,7 +182,7 @@ func parseInitialControllers(c *config.Config, s string) ([]metadata.Voter, erro
 // unformatted returns the directories that have to be formatted.
 func unformatted(o FormatOptions) (todo, lines []string, err error) {
 	for _, dir := range o.Config.AllDirs() {
-		m, ok, err := commitlog.ReadMetaProperties(vfs.OS, dir)
+		m, ok, err := commitlog.ReadMetaProperties(o.Config.Env.FS(), dir)
 		switch {
 		case err != nil:
 			return nil, lines, err
@@ -205,7 +205,8 @@ func unformatted(o FormatOptions) (todo, lines []string, err error) {
 
 // formatDir formats one directory; first is what a new cluster begins with.
 func formatDir(o FormatOptions, dir string, voters []metadata.Voter, first *metadata.Image) error {
-	if err := vfs.OS.MkdirAll(dir); err != nil {
+	fsys := o.Config.Env.FS()
+	if err := fsys.MkdirAll(dir); err != nil {
 		return err
 	}
 	id := RandomUUID()
@@ -217,36 +218,36 @@ func formatDir(o FormatOptions, dir string, voters []metadata.Voter, first *meta
 		if last, ok := soleVoterID(o.Config, voters); ok {
 			id, voters = last, nil // the log has the voters
 		}
-		if err := writeBatches(filepath.Join(dir, bootstrapCheckpoint), metadata.WriteSnapshot(first, 0, now)); err != nil {
+		if err := writeBatches(fsys, filepath.Join(dir, bootstrapCheckpoint), metadata.WriteSnapshot(first, 0, now)); err != nil {
 			return err
 		}
 		if len(voters) > 0 {
-			if err := writeZeroCheckpoint(dir, voters, now); err != nil {
+			if err := writeZeroCheckpoint(fsys, dir, voters, now); err != nil {
 				return err
 			}
 		}
 	}
 	// Last, since its presence says that the directory is formatted.
-	return commitlog.WriteMetaProperties(vfs.OS, dir,
+	return commitlog.WriteMetaProperties(fsys, dir,
 		commitlog.MetaProperties{ClusterID: o.ClusterID, NodeID: o.Config.NodeID, DirectoryID: id})
 }
 
-func writeZeroCheckpoint(dir string, voters []metadata.Voter, now int64) error {
+func writeZeroCheckpoint(fsys vfs.FS, dir string, voters []metadata.Voter, now int64) error {
 	sub := filepath.Join(dir, metadataDirName)
-	if err := vfs.OS.MkdirAll(sub); err != nil {
+	if err := fsys.MkdirAll(sub); err != nil {
 		return err
 	}
 	img := metadata.Empty()
 	img.KRaftVersion, img.Voters = 1, voters
-	return writeBatches(filepath.Join(sub, zeroCheckpoint), metadata.WriteSnapshot(img, now, now))
+	return writeBatches(fsys, filepath.Join(sub, zeroCheckpoint), metadata.WriteSnapshot(img, now, now))
 }
 
-func writeBatches(name string, batches []record.Batch) error {
+func writeBatches(fsys vfs.FS, name string, batches []record.Batch) error {
 	var out []byte
 	for _, b := range batches {
 		out = append(out, b...)
 	}
-	return vfs.WriteFileAtomic(vfs.OS, name, out)
+	return vfs.WriteFileAtomic(fsys, name, out)
 }
 
 // readCheckpoint reads a checkpoint file that formatting wrote; ok is false if there is none.
@@ -298,11 +299,11 @@ func StorageInfo(c *config.Config) Storage {
 		s.Problems = append(s.Problems, err.Error())
 	}
 	for _, dir := range c.AllDirs() {
-		if _, err := vfs.OS.Stat(dir); err != nil {
+		if _, err := c.Env.FS().Stat(dir); err != nil {
 			s.Problems = append(s.Problems, dir+" does not exist")
 			continue
 		}
-		m, ok, err := commitlog.ReadMetaProperties(vfs.ReadOnly, dir)
+		m, ok, err := commitlog.ReadMetaProperties(c.Env.ReadOnly(), dir)
 		switch {
 		case err != nil:
 			s.Problems = append(s.Problems, err.Error())
@@ -329,11 +330,11 @@ func soleVoterID(c *config.Config, voters []metadata.Voter) (model.DirectoryID, 
 	if len(c.Voters)+len(voters) != 1 || !c.Controller {
 		return model.DirectoryID{}, false
 	}
-	id, known := preflight.LastID(vfs.OS, c.MetadataDir)
+	id, known := preflight.LastID(c.Env.FS(), c.MetadataDir)
 	return id, known && hasMetadataLog(c)
 }
 
 func hasMetadataLog(c *config.Config) bool {
-	has, _ := quorum.HasLog(vfs.OS, metadataPath(c)) // the node reports an unreadable log when it starts
+	has, _ := quorum.HasLog(c.Env.FS(), metadataPath(c)) // the node reports an unreadable log when it starts
 	return has
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"net"
 	"net/netip"
 
+	"tidemark/internal/environ"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quota"
 	"tidemark/internal/server"
@@ -15,6 +15,7 @@ import (
 // ipQuotas applies per-IP connection rate quotas from the metadata to the client listeners. Only
 // the observer goroutine calls it.
 type ipQuotas struct {
+	env  environ.Env
 	gate *server.Gate
 	log  *slog.Logger
 	now  map[string]float64 // by host as it was given; "" is the default
@@ -55,13 +56,15 @@ func (q *ipQuotas) rates(limits map[string]float64) server.IPRates {
 		} else if host == "" {
 			continue
 		}
-		ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		ips, err := q.env.LookupHost(ctx, host)
 		if err != nil {
 			q.log.Warn("cannot resolve the host of an IP quota; "+
 				"the quota has no effect until it is set again", "host", host, "err", err)
 		}
-		for _, ip := range ips {
-			r.ByIP[ip.Unmap().WithZone("")] = limit
+		for _, s := range ips {
+			if ip, err := netip.ParseAddr(s); err == nil {
+				r.ByIP[ip.Unmap().WithZone("")] = limit
+			}
 		}
 	}
 	return r

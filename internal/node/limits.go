@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"time"
 
 	"tidemark/internal/budget"
 	"tidemark/internal/config"
+	"tidemark/internal/environ"
 	"tidemark/internal/quota"
 	"tidemark/internal/server"
 )
@@ -22,7 +22,7 @@ type limits struct {
 
 func (n *Node) openLimits() error {
 	c, log := n.o.Config.Network, n.o.Log.With("logger", "server")
-	gate, err := gateLimits(c, n.o.Config.Quotas.Clients)
+	gate, err := gateLimits(n.o.Config.Env, c, n.o.Config.Quotas.Clients)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (n *Node) openLimits() error {
 // lookupMax is how long the name of a host with a limit of its own is looked for.
 const lookupMax = 5 * time.Second
 
-func gateLimits(c config.Network, w quota.Window) (server.GateLimits, error) {
+func gateLimits(env environ.Env, c config.Network, w quota.Window) (server.GateLimits, error) {
 	g := server.GateLimits{Max: c.MaxConnections, PerIP: c.MaxPerIP, Rate: c.ConnectionRate, Overrides: map[netip.Addr]int{},
 		Listeners: c.Doors, Window: w}
 	if g.PerIP == 0 {
@@ -64,7 +64,7 @@ func gateLimits(c config.Network, w quota.Window) (server.GateLimits, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupMax)
 	defer cancel()
 	for host, most := range c.PerIP {
-		ips, err := net.DefaultResolver.LookupHost(ctx, host)
+		ips, err := env.LookupHost(ctx, host)
 		if err != nil {
 			return g, fmt.Errorf("max.connections.per.ip.overrides: %w", err)
 		}

@@ -75,7 +75,7 @@ func (n *Node) listen(which func(config.Listener) bool, h server.Handler, users 
 		}
 		s, err := server.Listen(server.Config{Listener: l.Name, Address: l.Bind(), Gate: limits.gate, Memory: limits.memory,
 			Security: n.certs.security(l), Login: login, Settings: settings, Stats: n.requests, Proxied: n.console.IsAuthenticating,
-			Logger: n.o.Log.With("logger", "server")}, h)
+			Env: n.o.Config.Env, Logger: n.o.Log.With("logger", "server")}, h)
 		if err != nil {
 			closeServers(out)
 			return nil, fmt.Errorf("%w (set listeners to use a different address)", err) // err names the listener
@@ -120,7 +120,7 @@ func (n *Node) listenHTTP() error {
 	if h.Off {
 		return nil
 	}
-	l, moved, err := admin.Listen(h.Address, h.Configured)
+	l, moved, err := admin.Listen(n.o.Config.Env, h.Address, h.Configured)
 	if err != nil {
 		return fmt.Errorf("tidemark.http.listener=%s: %w", h.Address, err)
 	}

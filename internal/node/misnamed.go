@@ -5,7 +5,6 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/legible"
-	"tidemark/internal/vfs"
 )
 
 // misnamed refuses to go on while a directory still has the blank in its name
@@ -13,11 +12,11 @@ import (
 // it, and what it holds would seem lost.
 func misnamed(c *config.Config) error {
 	for _, m := range c.Misnamed {
-		if _, err := vfs.OS.Stat(m.Was); err != nil {
+		if _, err := c.Env.FS().Stat(m.Was); err != nil {
 			continue
 		}
 		mv := fmt.Sprintf("mv -T %s %s", legible.ShellWord(m.Was), legible.ShellWord(m.Is))
-		if _, err := vfs.OS.Stat(m.Is); err == nil { // which a mv would fill instead of replace
+		if _, err := c.Env.FS().Stat(m.Is); err == nil { // which a mv would fill instead of replace
 			mv = fmt.Sprintf("mv -T %s %s && %s", legible.ShellWord(m.Is), legible.ShellWord(m.Is+".unused"), mv)
 		}
 		return fmt.Errorf("%s now resolves to %s, but an earlier release kept whitespace in the path and stored this node's "+

@@ -113,7 +113,7 @@ type Node struct {
 }
 
 // Start builds the node and begins to serve. It returns once the node takes
-// part; Failed tells when it can't go on.
+// part; Failed tells when it can't go on. Its file system and network are o.Config.Env.
 func Start(ctx context.Context, o Options) (*Node, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	n := &Node{o: o, started: time.Now(), cancel: cancel, failures: make(chan error, 4), serving: make(chan struct{}),
@@ -141,12 +141,12 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if n.locks, err = lockDirs(c); err != nil {
 		return err
 	}
-	if err := vfs.OS.MkdirAll(c.StateDir); err != nil {
+	if err := c.Env.FS().MkdirAll(c.StateDir); err != nil {
 		return err
 	}
-	n.o.monitor, n.o.pauses = vfs.NewMonitor(vfs.OS, c.AllDirs()), new(pause.Detector)
+	n.o.monitor, n.o.pauses = vfs.NewMonitor(c.Env.FS(), c.AllDirs()), new(pause.Detector)
 	n.o.disk = vfs.NewReserve(n.o.monitor, n.o.Log.With("logger", "disk"))
-	if n.journal, err = journal.Open(journal.Options{Dir: c.StateDir, Node: c.NodeID, MaxBytes: c.JournalMaxBytes,
+	if n.journal, err = journal.Open(journal.Options{Env: c.Env, Dir: c.StateDir, Node: c.NodeID, MaxBytes: c.JournalMaxBytes,
 		Log: n.o.Log.With("logger", "state.change")}); err != nil {
 		return err
 	}
@@ -155,11 +155,11 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if c.Tiered.Enabled {
 		n.o.budget = n.o.budget.WithTieredStorage(usableMemory(), c.Tiered.Manager.ChunkCacheBytes)
 	}
-	n.o.audit = audit.Open(audit.Options{Dir: c.StateDir, Node: c.NodeID, Log: n.o.Log.With("logger", console.AuditLogger),
+	n.o.audit = audit.Open(audit.Options{Env: c.Env, Dir: c.StateDir, Node: c.NodeID, Log: n.o.Log.With("logger", console.AuditLogger),
 		Public: func(name string) bool { return status.AuditsValue(name) || config.Plain(name) }})
 	n.o.denials = denials.New(c.Authorization.AllowIfNone)
 	n.status = status.New(status.Options{Node: c.NodeID, ClusterID: n.id.cluster, Version: n.o.Version, Roles: roles(c),
-		Started: n.started,
+		Started: n.started, Env: c.Env,
 		LogDirs: len(c.LogDirs), Defaults: c.Topics.Defaults, Listener: betweenBrokers(c), Events: n.tally,
 		Requests: n.requests, Disk: n.o.disk, DiskActivity: n.o.monitor.Activity, FullMetadataDir: n.metadataShortage.Load,
 		StateDir: c.StateDir, Log: n.o.Log.With("logger", "incidents"),
@@ -232,7 +232,7 @@ func (n *Node) openRoles() error {
 	n.brk.hosting.admit, n.brk.hosting.fail = n.admit, n.fail
 	n.brk.observer.Subscribe(n.certs.onMetadata(n.serving))
 	n.brk.observer.Subscribe(newDynamic(c, n.o.Log.With("logger", "config"), n.clients, n.nodes).onMetadata)
-	n.brk.observer.Subscribe((&ipQuotas{gate: n.clients.gate, log: n.o.Log.With("logger", "server")}).onMetadata)
+	n.brk.observer.Subscribe((&ipQuotas{env: c.Env, gate: n.clients.gate, log: n.o.Log.With("logger", "server")}).onMetadata)
 	if a := c.Authorization; a.On && a.AllowIfNone {
 		n.brk.observer.Subscribe((&openTopics{log: n.o.Log.With("logger", "config")}).onMetadata)
 	}

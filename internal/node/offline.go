@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
 	"tidemark/internal/quorum"
-	"tidemark/internal/vfs"
 )
 
 // stoppedController is the metadata directory of a controller, opened by a command.
@@ -29,7 +28,7 @@ func openStopped(c *config.Config, lock bool) (*stoppedController, error) {
 	if err := misnamed(c); err != nil {
 		return nil, err
 	}
-	m, ok, err := commitlog.ReadMetaProperties(vfs.OS, c.MetadataDir)
+	m, ok, err := commitlog.ReadMetaProperties(c.Env.FS(), c.MetadataDir)
 	if err != nil {
 		return nil, err
 	}
@@ -40,11 +39,11 @@ func openStopped(c *config.Config, lock bool) (*stoppedController, error) {
 	if !lock {
 		return s, nil
 	}
-	if err := vfs.OS.MkdirAll(metadataPath(c)); err != nil {
+	if err := c.Env.FS().MkdirAll(metadataPath(c)); err != nil {
 		return nil, err
 	}
 	for _, dir := range []string{c.MetadataDir, metadataPath(c)} {
-		l, err := vfs.OS.Lock(filepath.Join(dir, commitlog.LockName))
+		l, err := c.Env.FS().Lock(filepath.Join(dir, commitlog.LockName))
 		if err != nil {
 			s.close()
 			return nil, fmt.Errorf("%s is in use by another process, or can't be locked; stop the node first: %w", c.MetadataDir, err)
@@ -62,9 +61,9 @@ func (s *stoppedController) close() {
 
 // self is this node as a quorum member.
 func (s *stoppedController) self() (quorum.Member, error) {
-	id, err := readIdentity(vfs.OS, s.c, Options{})
+	id, err := readIdentity(s.c.Env.FS(), s.c, Options{})
 	if err == nil {
-		err = id.complete()
+		err = id.complete(s.c.Env.FS())
 	}
 	if err != nil {
 		return quorum.Member{}, err

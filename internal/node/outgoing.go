@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/config"
+	"tidemark/internal/environ"
 	"tidemark/internal/peer"
 )
 
@@ -13,25 +14,27 @@ import (
 type outgoing struct {
 	brokers, controllers     peer.Opening // nil for PLAINTEXT
 	toBrokers, toControllers *peer.Login  // nil without SASL
+	env                      environ.Env
 	sockets                  *peer.Sockets
 	silence                  time.Duration // how long a peer's host may acknowledge nothing
 }
 
 func newOutgoing(c *config.Config, certs *certificates) outgoing {
 	return outgoing{brokers: certs.opening(c.ToBrokers), controllers: certs.opening(c.ToControllers), toBrokers: loginTo(c, c.ToBrokers),
-		toControllers: loginTo(c, c.ToControllers), sockets: new(peer.Sockets), silence: peer.SilenceLimitFor(c.Wiring.RequestTimeout)}
+		toControllers: loginTo(c, c.ToControllers), env: c.Env, sockets: &peer.Sockets{Env: c.Env},
+		silence: peer.SilenceLimitFor(c.Wiring.RequestTimeout)}
 }
 
 // toBroker are the options of a connection to another broker.
 func (o outgoing) toBroker(clientID string, timeout time.Duration) peer.Options {
 	return peer.Options{ClientID: clientID, RequestTimeout: timeout, Open: o.brokers, Login: o.toBrokers,
-		Dialer: o.sockets.Dialer(o.silence)}
+		Env: o.env, Dialer: o.sockets.Dialer(o.silence)}
 }
 
 // toController returns the options for a connection to a controller.
 func (o outgoing) toController(clientID string, timeout time.Duration) peer.Options {
 	return peer.Options{ClientID: clientID, RequestTimeout: timeout, Open: o.controllers, Login: o.toControllers,
-		Dialer: o.sockets.Dialer(o.silence)}
+		Env: o.env, Dialer: o.sockets.Dialer(o.silence)}
 }
 
 // toQuorum returns the options for Raft and for fetches of the metadata log.

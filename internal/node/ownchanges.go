@@ -66,7 +66,7 @@ func recordStart(fsys vfs.FS, path string, this lastStart, now time.Time) (lastS
 // compareWithLastStart bypasses the disk reserve, which would wait for space. The file serves only diagnosis.
 func (n *Node) compareWithLastStart() {
 	path := filepath.Join(n.o.Config.StateDir, "last-start.json")
-	s, err := recordStart(vfs.OS, path, lastStart{Version: n.o.Version, Settings: givenSettings(n.o.Config)}, n.started)
+	s, err := recordStart(n.o.Config.Env.FS(), path, lastStart{Version: n.o.Version, Settings: givenSettings(n.o.Config)}, n.started)
 	if n.lastStart.Store(&s); err != nil {
 		n.o.Log.Warn("failed to save the settings for comparison at the next startup", "file", path, "error", err)
 	}

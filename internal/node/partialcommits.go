@@ -12,9 +12,10 @@ import (
 )
 
 // openPartialCommits keeps the reports of possibly partial commits across restarts.
-func openPartialCommits(stateDir string, log *slog.Logger) (saved []txncoord.PartialCommit, save func([]txncoord.PartialCommit)) {
+func openPartialCommits(fsys vfs.FS, stateDir string,
+	log *slog.Logger) (saved []txncoord.PartialCommit, save func([]txncoord.PartialCommit)) {
 	path := filepath.Join(stateDir, "partial-commits.json")
-	data, err := vfs.ReadFile(vfs.OS, path)
+	data, err := vfs.ReadFile(fsys, path)
 	if err == nil {
 		err = json.Unmarshal(data, &saved)
 	}
@@ -25,7 +26,7 @@ func openPartialCommits(stateDir string, log *slog.Logger) (saved []txncoord.Par
 	return saved, func(list []txncoord.PartialCommit) {
 		data, err := json.Marshal(list)
 		if err == nil {
-			err = vfs.WriteFileAtomic(vfs.OS, path, data)
+			err = vfs.WriteFileAtomic(fsys, path, data)
 		}
 		if err != nil {
 			log.Warn("cannot save the partial commits; explain omits them after a restart", "file", path, "err", err)

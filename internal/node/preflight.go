@@ -72,7 +72,7 @@ func preflightNode(fsys vfs.FS, c *config.Config, id identity) preflight.Node {
 // inUse returns an error if a running node has locked one of the directories.
 func inUse(c *config.Config) error {
 	for _, dir := range append(c.AllDirs(), metadataPath(c)) {
-		if vfs.Locked(filepath.Join(dir, commitlog.LockName)) {
+		if c.Env.Locked(filepath.Join(dir, commitlog.LockName)) {
 			return fmt.Errorf("log directory %s is in use by another process: %w", dir, vfs.ErrLocked)
 		}
 	}
@@ -82,9 +82,9 @@ func inUse(c *config.Config) error {
 // forgetCleanShutdown makes the broker register as if it had crashed, without recovering its logs.
 func forgetCleanShutdown(c *config.Config) error {
 	for _, dir := range c.LogDirs {
-		_, clean, err := commitlog.ReadCleanShutdown(vfs.OS, dir)
+		_, clean, err := commitlog.ReadCleanShutdown(c.Env.FS(), dir)
 		if clean {
-			return commitlog.WriteCleanShutdown(vfs.OS, dir, model.NoBrokerEpoch)
+			return commitlog.WriteCleanShutdown(c.Env.FS(), dir, model.NoBrokerEpoch)
 		} else if err == nil {
 			return nil
 		} // a directory that fails here goes offline, which is not clean either
@@ -94,7 +94,7 @@ func forgetCleanShutdown(c *config.Config) error {
 
 // admit decides whether the broker may open its replicas under the first metadata that it receives.
 func (n *Node) admit(img *metadata.Image) error {
-	if err := checkCurrentMetadata(preflightNode(vfs.ReadOnly, n.o.Config, n.id), n.checked, img); err != nil {
+	if err := checkCurrentMetadata(preflightNode(n.o.Config.Env.ReadOnly(), n.o.Config, n.id), n.checked, img); err != nil {
 		n.brk.rejected.Store(true)
 		return err
 	}
@@ -103,7 +103,7 @@ func (n *Node) admit(img *metadata.Image) error {
 }
 
 func (n *Node) recordStart() {
-	if err := preflight.Record(preflightNode(vfs.OS, n.o.Config, n.id)); err != nil {
+	if err := preflight.Record(preflightNode(n.o.Config.Env.FS(), n.o.Config, n.id)); err != nil {
 		n.o.Log.Warn("failed to record the directory layout; the next startup inspects all directories", "err", err)
 	}
 }
@@ -119,7 +119,7 @@ type StorageCheck struct {
 // CheckStorage runs the checks of a start in full. It also works while a node is running.
 func CheckStorage(ctx context.Context, o Options) StorageCheck {
 	c := o.Config
-	in := inspect(o, vfs.ReadOnly, true)
+	in := inspect(o, c.Env.ReadOnly(), true)
 	if len(in.Problems) == 0 && in.needsControllers(c) {
 		in.addControllerChecks(ctx, o)
 	}

@@ -445,7 +445,8 @@ func TestUnfinishedZooKeeperMigrationIsRejected(t *testing.T) {
 	noError(t, os.Mkdir(m.path("a/"+metadataDirName), 0o755))
 	img := metadata.Empty()
 	img.Features[metadata.MetadataVersionFeature], img.ZkMigration = 21, 1
-	noError(t, writeBatches(m.path("a/"+metadataDirName+"/00000000000000000010-0000000001.checkpoint"), metadata.WriteSnapshot(img, 0, 0)))
+	noError(t, writeBatches(vfs.OS, m.path("a/"+metadataDirName+"/00000000000000000010-0000000001.checkpoint"),
+		metadata.WriteSnapshot(img, 0, 0)))
 	m.expectRejection("the migration from ZooKeeper is not finalized")
 }
 

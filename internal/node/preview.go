@@ -14,7 +14,6 @@ import (
 	"tidemark/internal/observer"
 	"tidemark/internal/peer"
 	"tidemark/internal/preflight"
-	"tidemark/internal/vfs"
 )
 
 // consultControllers runs the checks that need the cluster's current metadata, and writes nothing. If it returns
@@ -22,12 +21,12 @@ import (
 func consultControllers(ctx context.Context, o Options, in inspected) error {
 	c := o.Config
 	in.id.cluster = cmp.Or(in.id.cluster, o.ClusterID, c.Image.ClusterID)
-	self := preflightNode(vfs.ReadOnly, c, in.id)
+	self := preflightNode(c.Env.ReadOnly(), c, in.id)
 	if !in.needsControllers(c) || in.id.cluster == "" || !in.Ordinary && !self.HasReplicas() {
 		return nil
 	}
 	voters := staticVoters(c)
-	img, err := observer.Preview(ctx, observer.PreviewOptions{ClusterID: in.id.cluster, FS: vfs.ReadOnly, Dir: metadataPath(c),
+	img, err := observer.Preview(ctx, observer.PreviewOptions{ClusterID: in.id.cluster, FS: c.Env.ReadOnly(), Dir: metadataPath(c),
 		Load: !in.Ordinary, Remote: observer.RemoteConfig{Servers: c.BootstrapServers, Dial: o.dial.metadataPeer(c),
 			VoterAddress: func(id model.BrokerID) (string, bool) { return voters[id], voters[id] != "" }}})
 	switch {

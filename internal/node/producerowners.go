@@ -13,9 +13,9 @@ import (
 // openProducerOwners keeps the owners of producer IDs in the state directory, which Apache Kafka does not read.
 func (b *brokers) openProducerOwners(log *slog.Logger) {
 	path := filepath.Join(b.cfg.StateDir, "producer-owners.json")
-	saved, readErr := vfs.ReadFile(vfs.OS, path)
+	saved, readErr := vfs.ReadFile(b.cfg.Env.FS(), path)
 	parseErr := b.producerMemory.Owners.Open(saved, func(data []byte) {
-		if err := vfs.WriteFileAtomic(vfs.OS, path, data); err != nil {
+		if err := vfs.WriteFileAtomic(b.cfg.Env.FS(), path, data); err != nil {
 			log.Warn("cannot save the owners of producer IDs", "file", path, "err", err)
 		}
 	})

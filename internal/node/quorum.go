@@ -32,7 +32,6 @@ import (
 	"tidemark/internal/peer"
 	"tidemark/internal/quorum"
 	"tidemark/internal/throttle"
-	"tidemark/internal/vfs"
 )
 
 // controllers is the controller role of a node: its vote in the quorum, and the
@@ -62,7 +61,7 @@ func (ctl *controllers) awaitActive() (model.BrokerID, metadata.Endpoint) {
 // openControllers recovers the quorum's log; nothing is sent before start.
 func openControllers(o Options, id identity, self metadata.Endpoint, evidence func([]controller.Evidence)) (*controllers, error) {
 	c := o.Config
-	boot, _, err := readBootstrap(vfs.OS, c)
+	boot, _, err := readBootstrap(c.Env.FS(), c)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +82,7 @@ func openControllers(o Options, id identity, self metadata.Endpoint, evidence fu
 		Dir: filepath.Join(c.MetadataDir, metadataDirName), FS: o.disk, Voters: voters,
 		Bootstrap: bootstrap, Transport: ctl.links, Endpoint: self, BeginEpoch: ctl.links.BeginEpoch,
 		CheckImage: checkFeatureSupport, BackupDir: backupDir(c), TrustedNow: o.clock.Now,
-		FormationObstacle: sync.OnceValue(preflightNode(vfs.ReadOnly, c, id).FormationObstacle),
+		FormationObstacle: sync.OnceValue(preflightNode(c.Env.ReadOnly(), c, id).FormationObstacle),
 		DialMetadata: func(ctx context.Context, addr string) (observer.MetadataPeer, error) {
 			return peer.Dial(ctx, addr, dial)
 		},
@@ -140,7 +139,7 @@ func (ctl *controllers) register(c *config.Config, id identity, o Options) {
 	authentication.Register(h)
 	security.RegisterScram(h, quorumView{ctl.quorum})
 	security.RegisterDecisions(h, ctl.active, scramGuard(c, nil))
-	security.RegisterQuotaDecisions(h, ctl.active)
+	security.RegisterQuotaDecisions(h, ctl.active, c.Env)
 	security.RegisterTokens(h, quorumView{ctl.quorum}, c.TokenKey)
 	security.RegisterTokenDecisions(h, ctl.active, quorumView{ctl.quorum}, c.TokenKey)
 	topics.RegisterDecisions(h, ctl.active, quorumView{ctl.quorum})
@@ -170,7 +169,7 @@ func (v quorumView) Image() *metadata.Image { return v.n.Image() }
 // configuredVoters are the controllers that the configuration or the format
 // checkpoint names. A node formatted without voters only knows addresses.
 func configuredVoters(c *config.Config) ([]quorum.Voter, error) {
-	img, ok, err := readCheckpoint(vfs.ReadOnly, filepath.Join(c.MetadataDir, metadataDirName, zeroCheckpoint))
+	img, ok, err := readCheckpoint(c.Env.ReadOnly(), filepath.Join(c.MetadataDir, metadataDirName, zeroCheckpoint))
 	if err != nil {
 		return nil, err
 	}

@@ -48,11 +48,11 @@ func RecoverQuorum(ctx context.Context, c *config.Config, o RecoveryOptions) (Qu
 		return r, err
 	}
 	defer s.close()
-	own, err := quorum.ReadLog(vfs.OS, r.Source)
+	own, err := quorum.ReadLog(c.Env.FS(), r.Source)
 	if err != nil {
 		return r, fmt.Errorf("%w; if this log is corrupt, move it away and recover with --from", err)
 	}
-	best, err := r.chooseLog(own, o.From, s.cluster)
+	best, err := r.chooseLog(c.Env.FS(), own, o.From, s.cluster)
 	if err != nil {
 		return r, err
 	}
@@ -84,10 +84,10 @@ func RecoverQuorum(ctx context.Context, c *config.Config, o RecoveryOptions) (Qu
 }
 
 // chooseLog returns the better of the node's own log and the one in the log directory from.
-func (r *QuorumRecovery) chooseLog(own *quorum.StoredLog, from, cluster string) (*quorum.StoredLog, error) {
+func (r *QuorumRecovery) chooseLog(fsys vfs.FS, own *quorum.StoredLog, from, cluster string) (*quorum.StoredLog, error) {
 	best := own
 	if from != "" {
-		m, ok, err := commitlog.ReadMetaProperties(vfs.OS, from)
+		m, ok, err := commitlog.ReadMetaProperties(fsys, from)
 		switch {
 		case err != nil:
 			return nil, err
@@ -97,7 +97,7 @@ func (r *QuorumRecovery) chooseLog(own *quorum.StoredLog, from, cluster string) 
 			return nil, fmt.Errorf("--from %s belongs to cluster %s, but this node to %s", from, m.ClusterID, cluster)
 		}
 		dir := filepath.Join(from, metadataDirName)
-		other, err := quorum.ReadLog(vfs.OS, dir)
+		other, err := quorum.ReadLog(fsys, dir)
 		if err != nil {
 			return nil, err
 		}

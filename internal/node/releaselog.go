@@ -8,7 +8,6 @@ import (
 	"tidemark/internal/feature"
 	"tidemark/internal/model"
 	"tidemark/internal/quorum"
-	"tidemark/internal/vfs"
 )
 
 // ReleasedLog describes a metadata log that is handed to Apache Kafka.
@@ -33,7 +32,7 @@ func ReleaseLog(c *config.Config, execute bool) (ReleasedLog, error) {
 		return r, err
 	}
 	defer s.close()
-	l, err := quorum.ReadLog(vfs.OS, r.Directory)
+	l, err := quorum.ReadLog(c.Env.FS(), r.Directory)
 	if err != nil {
 		return r, err
 	}

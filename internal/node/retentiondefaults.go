@@ -30,7 +30,7 @@ func retentionDefaults(c *config.Config) map[string]string {
 
 // changedRetentionDefaults returns the saved settings if they differ from c's. known is false if none are saved.
 func changedRetentionDefaults(c *config.Config) (last map[string]string, known bool) {
-	text, err := vfs.ReadFile(vfs.OS, retentionDefaultsPath(c))
+	text, err := vfs.ReadFile(c.Env.FS(), retentionDefaultsPath(c))
 	if err != nil || json.Unmarshal(text, &last) != nil {
 		return nil, false
 	}
@@ -74,7 +74,7 @@ func (n *Node) saveAfterRetention(ctx context.Context) {
 func (n *Node) saveRetentionDefaults() {
 	c := n.o.Config
 	text, _ := json.Marshal(retentionDefaults(c)) // strings always encode
-	if err := vfs.WriteFileAtomic(vfs.OS, retentionDefaultsPath(c), text); err != nil {
+	if err := vfs.WriteFileAtomic(c.Env.FS(), retentionDefaultsPath(c), text); err != nil {
 		n.o.Log.Warn("failed to save the retention settings", "file", retentionDefaultsPath(c), "error", err)
 	}
 }

@@ -10,14 +10,13 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/quorum"
 	"tidemark/internal/stray"
-	"tidemark/internal/vfs"
 )
 
 // ListStrays lists the strays in the node's directories. The node may be running.
 func ListStrays(c *config.Config) ([]stray.Stray, error) {
 	all := []stray.Stray{}
 	for _, dir := range c.AllDirs() {
-		found, err := stray.List(vfs.ReadOnly, dir, nil)
+		found, err := stray.List(c.Env.ReadOnly(), dir, nil)
 		if err != nil {
 			return nil, withOwnerHint(err)
 		}
@@ -41,21 +40,21 @@ func OpenStoppedBroker(o Options, lock bool) (*StoppedBroker, error) {
 	if err := inUse(c); err != nil && lock {
 		return nil, fmt.Errorf("%w; stop the node first", err)
 	}
-	if in := inspect(o, vfs.ReadOnly, false); len(in.Problems) > 0 || in.unformatted != nil {
+	if in := inspect(o, c.Env.ReadOnly(), false); len(in.Problems) > 0 || in.unformatted != nil {
 		return nil, errors.Join(append(in.Problems, in.unformatted)...)
 	}
-	b := &StoppedBroker{Broker: stray.Broker{FS: vfs.ReadOnly, ID: c.NodeID, LogDirs: slices.Clone(c.LogDirs)}}
+	b := &StoppedBroker{Broker: stray.Broker{FS: c.Env.ReadOnly(), ID: c.NodeID, LogDirs: slices.Clone(c.LogDirs)}}
 	for _, dir := range c.AllDirs() {
 		if !lock {
 			break
 		}
-		l, err := vfs.OS.Lock(filepath.Join(dir, commitlog.LockName))
+		l, err := c.Env.FS().Lock(filepath.Join(dir, commitlog.LockName))
 		if err != nil {
 			return nil, errors.Join(withOwnerHint(err), b.Close())
 		}
-		b.FS, b.locks = vfs.OS, append(b.locks, l)
+		b.FS, b.locks = c.Env.FS(), append(b.locks, l)
 	}
-	l, err := quorum.ReadLog(vfs.ReadOnly, metadataPath(c))
+	l, err := quorum.ReadLog(c.Env.ReadOnly(), metadataPath(c))
 	if err != nil {
 		return nil, errors.Join(err, b.Close())
 	}

@@ -16,7 +16,6 @@ import (
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/layout"
 	"tidemark/internal/tier/remotelog"
-	"tidemark/internal/vfs"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -35,7 +34,7 @@ func (b *brokers) openTiering(o Options, id identity) (partition.RemoteLog, erro
 	controller, log := b.channel("remote-log-metadata"), o.Log.With("logger", "remote.log")
 	b.tiering = remotelog.New(remotelog.Config{
 		Settings: t.Manager, Self: b.cfg.NodeID, ClusterID: id.cluster, Bucket: bucket,
-		FS: vfs.OS, Dir: filepath.Join(b.cfg.StateDir, "remote-log-metadata"),
+		FS: b.cfg.Env.FS(), Dir: filepath.Join(b.cfg.StateDir, "remote-log-metadata"),
 		Dial: func(ctx context.Context, id model.BrokerID) (remotelog.Peer, error) {
 			return b.dialBroker(ctx, id, "remote-log-metadata")
 		},

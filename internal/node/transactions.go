@@ -25,7 +25,7 @@ func (b *brokers) openTransactions(log *slog.Logger, trustedNow func() time.Time
 	if !b.cfg.Transactions.StateBytesSet {
 		settings.StateBytesMin = budget.StoredMin
 	}
-	partialCommits, savePartialCommits := openPartialCommits(b.cfg.StateDir, log)
+	partialCommits, savePartialCommits := openPartialCommits(b.cfg.Env.FS(), b.cfg.StateDir, log)
 	b.txns = txncoord.New(txncoord.Config{
 		Settings: settings, Self: b.cfg.NodeID, Image: b.observer.Image,
 		Partition:      func(tp model.TopicPartition) (*partition.Partition, error) { return b.broker.Partition(tp) },

@@ -48,10 +48,10 @@ func Connect(seeds []string, o peer.Options) (*Admin, error) { return ConnectWit
 // ConnectWithin is Connect for an untrusted cluster. Its responses are limited to o.ResponseMax and checked like a client's
 // requests. memory returns the memory of each connection.
 func ConnectWithin(seeds []string, o peer.Options, memory func() peer.ResponseMemory) (*Admin, error) {
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout/2)
 		defer cancel()
-		nc, err := new(net.Dialer).DialContext(ctx, network, addr)
+		nc, err := o.Env.Dial(ctx, addr)
 		if err != nil {
 			return nil, err
 		}

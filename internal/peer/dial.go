@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"tidemark/internal/environ"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,7 +20,9 @@ import (
 type Options struct {
 	// ClientID goes into every request header.
 	ClientID string
-	// Dialer connects; nil dials TCP.
+	// Env provides the network.
+	Env environ.Env
+	// Dialer connects; nil is Env.Dial.
 	Dialer func(ctx context.Context, addr string) (net.Conn, error)
 	// Open prepares a connection before Kafka's first request; nil leaves it as it is.
 	Open Opening
@@ -81,8 +84,7 @@ func CertificateRejected(err error) bool {
 // Options.RequestTimeout.
 func Dial(ctx context.Context, addr string, o Options) (*Conn, error) {
 	if o.Dialer == nil {
-		var d net.Dialer
-		o.Dialer = func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
+		o.Dialer = o.Env.Dial
 	}
 	if o.RequestTimeout <= 0 {
 		o.RequestTimeout = 30 * time.Second

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"syscall"
 
@@ -32,7 +31,7 @@ type RaftLinks struct {
 }
 
 type raftLink struct {
-	dial sync.Mutex // held while connecting: one attempt at a time
+	dial chan struct{} // semaphore, held while connecting: one attempt at a time
 
 	mu     sync.Mutex
 	conn   *Conn
@@ -76,7 +75,7 @@ func (l *RaftLinks) link(addr string) (*raftLink, error) {
 		return nil, ErrClosed
 	}
 	if l.links[addr] == nil {
-		l.links[addr] = &raftLink{}
+		l.links[addr] = &raftLink{dial: make(chan struct{}, 1)}
 	}
 	return l.links[addr], nil
 }
@@ -89,8 +88,8 @@ func (l *RaftLinks) connect(ctx context.Context, addr string) (c *Conn, apache b
 	if c, apache = link.current(); c != nil {
 		return c, apache, nil
 	}
-	link.dial.Lock()
-	defer link.dial.Unlock()
+	link.dial <- struct{}{}
+	defer func() { <-link.dial }()
 	if c, apache = link.current(); c != nil {
 		return c, apache, nil
 	}
@@ -155,8 +154,7 @@ func (l *RaftLinks) Close() {
 func Probe(ctx context.Context, addr string, o Options) error {
 	dial := o.Dialer
 	if dial == nil {
-		var d net.Dialer
-		dial = func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
+		dial = o.Env.Dial
 	}
 	nc, err := dial(ctx, addr)
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"tidemark/internal/environ"
 )
 
 // TCPInfo is the kernel's view of one connection.
@@ -27,6 +29,8 @@ type Traffic struct {
 // Sockets tracks a node's outbound connections, so that the kernel's counters can be read without
 // any work per request. The zero value is ready. Safe for concurrent use.
 type Sockets struct {
+	Env environ.Env
+
 	mu   sync.Mutex
 	open map[*net.TCPConn]*trackedSocket
 }
@@ -44,12 +48,17 @@ const socketsMax = 4096
 // for limit, or for SilenceLimit if that is longer. A nil Sockets connects without tracking.
 func (s *Sockets) Dialer(limit time.Duration) func(ctx context.Context, addr string) (net.Conn, error) {
 	limit = max(limit, SilenceLimit)
+	var env environ.Env
+	if s != nil {
+		env = s.Env
+	}
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		var d net.Dialer
-		nc, err := d.DialContext(ctx, "tcp", addr)
+		nc, err := env.Dial(ctx, addr)
 		if tc, ok := nc.(*net.TCPConn); ok {
 			limitSilence(tc, limit)
 			s.track(tc, &trackedSocket{addr: addr, limit: limit})
+		} else if simulated, ok := nc.(interface{ LimitSilence(time.Duration) }); ok {
+			simulated.LimitSilence(limit)
 		}
 		return nc, err
 	}

@@ -9,8 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ReadTCPInfo returns false if the connection is closed.
-func ReadTCPInfo(tc *net.TCPConn) (out TCPInfo, ok bool) {
+// ReadTCPInfo returns false if the connection is closed, or is not TCP.
+func ReadTCPInfo(nc net.Conn) (out TCPInfo, ok bool) {
+	tc, isTCP := nc.(*net.TCPConn)
+	if !isTCP {
+		return out, false
+	}
 	raw, err := tc.SyscallConn()
 	if err != nil {
 		return out, false

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/internal/environ"
 )
 
 // Handler gets the requests of all connections. Both methods are called in a
@@ -29,6 +31,8 @@ type Config struct {
 	Listener string
 	// Address is host:port; port 0 picks a free one.
 	Address string
+	// Env provides the network.
+	Env environ.Env
 	// Gate bounds connections; listeners may share it. nil is no bound.
 	Gate *Gate
 	// MaxInflight bounds the requests of one connection that are not completely
@@ -118,12 +122,12 @@ type Server struct {
 // kernel's queue until Start.
 func Listen(cfg Config, h Handler) (*Server, error) {
 	s := newServer(cfg, h)
-	ln, err := net.Listen("tcp", cfg.Address)
+	ln, err := cfg.Env.Listen(cfg.Address)
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: %w", cfg.Listener, err)
 	}
 	s.ln = ln
-	if cfg.Backlog > 0 {
+	if _, tcp := ln.(*net.TCPListener); tcp && cfg.Backlog > 0 {
 		if err := setBacklog(ln, cfg.Backlog); err != nil {
 			_ = ln.Close()
 			return nil, fmt.Errorf("listener %s: socket.listen.backlog.size=%d: %w", cfg.Listener, cfg.Backlog, err)

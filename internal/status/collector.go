@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/diagnosis/readers"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/diagnosis/requestlog"
+	"tidemark/internal/environ"
 	"tidemark/internal/explain"
 	"tidemark/internal/fetcher"
 	"tidemark/internal/metadata"
@@ -41,6 +42,7 @@ import (
 
 // Options say whose status it is.
 type Options struct {
+	Env           environ.Env
 	Node          model.BrokerID
 	ClusterID     string
 	Version       string

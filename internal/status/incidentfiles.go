@@ -6,13 +6,13 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	"tidemark/internal/diagnosis/incident"
+	"tidemark/internal/environ"
 	"tidemark/internal/vfs"
 )
 
@@ -26,6 +26,7 @@ const (
 
 // incidentFiles stores the history in the background. A failure is reported, and stops nothing. Safe for concurrent use.
 type incidentFiles struct {
+	env     environ.Env
 	dir     string // "" stores nothing
 	cluster string
 	log     *slog.Logger
@@ -41,8 +42,8 @@ type incidentFiles struct {
 	failure  error    // of the latest write
 }
 
-func openIncidentFiles(dir, cluster string, log *slog.Logger) (*incidentFiles, incident.History) {
-	f := &incidentFiles{dir: dir, cluster: cluster, log: log, writing: make(chan struct{}, 1)}
+func openIncidentFiles(env environ.Env, dir, cluster string, log *slog.Logger) (*incidentFiles, incident.History) {
+	f := &incidentFiles{env: env, dir: dir, cluster: cluster, log: log, writing: make(chan struct{}, 1)}
 	if dir == "" {
 		return f, incident.History{}
 	}
@@ -60,7 +61,7 @@ func openIncidentFiles(dir, cluster string, log *slog.Logger) (*incidentFiles, i
 
 // read returns nil only for a missing file, or one of another cluster.
 func (f *incidentFiles) read(name string) []byte {
-	file, err := os.Open(filepath.Join(f.dir, name))
+	file, err := f.env.ReadOnly().Open(filepath.Join(f.dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -68,7 +69,7 @@ func (f *incidentFiles) read(name string) []byte {
 		return []byte{}
 	}
 	defer file.Close()
-	text, _ := io.ReadAll(io.LimitReader(file, incident.FileMax)) // Decode notices what is missing
+	text, _ := io.ReadAll(io.NewSectionReader(file, 0, incident.FileMax)) // Decode notices what is missing
 	if incident.OfAnotherCluster(text, f.cluster) {
 		return nil
 	}
@@ -134,12 +135,12 @@ func (f *incidentFiles) flush() {
 func (f *incidentFiles) write(dir string, h incident.History) error {
 	h.Cluster = f.cluster
 	if key := h.ArchiveKey(); key != f.archived {
-		if err := vfs.WriteFileAtomic(vfs.OS, filepath.Join(dir, incidentArchive), h.EncodeArchive()); err != nil {
+		if err := vfs.WriteFileAtomic(f.env.FS(), filepath.Join(dir, incidentArchive), h.EncodeArchive()); err != nil {
 			return err
 		}
 		f.archived = key
 	}
-	return vfs.WriteFileAtomic(vfs.OS, filepath.Join(dir, incidentCurrent), h.EncodeCurrent())
+	return vfs.WriteFileAtomic(f.env.FS(), filepath.Join(dir, incidentCurrent), h.EncodeCurrent())
 }
 
 // close writes what is pending. No write begins after it has returned.

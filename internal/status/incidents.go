@@ -59,7 +59,7 @@ type watchState struct {
 func newIncidents(o *Options, cfg probe.Config) *incidents {
 	in := &incidents{peers: probe.NewPeers(cfg), wake: make(chan struct{}, 1)}
 	in.observer, in.behind = model.NoBroker, true
-	in.files, in.history = openIncidentFiles(o.StateDir, o.ClusterID, o.Log)
+	in.files, in.history = openIncidentFiles(o.Env, o.StateDir, o.ClusterID, o.Log)
 	return in
 }
 

@@ -26,7 +26,7 @@ func (c *Collector) sample() {
 	measureDisks := func(now time.Time) {
 		if c.parts.Load().Broker != nil && now.Sub(measured) > history.SurveyInterval-history.CounterInterval/2 {
 			measured = now
-			c.diskSizes.refresh(vfs.OS, func(dir string, free uint64) { c.freeSpace.Add(dir, free, now) })
+			c.diskSizes.refresh(c.o.Env.FS(), func(dir string, free uint64) { c.freeSpace.Add(dir, free, now) })
 		}
 	}
 	measureDisks(time.Now())

@@ -18,7 +18,7 @@ func (m *Mem) CrashClone(unsyncedPercent int, seed uint64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := &crash{percent: unsyncedPercent, rng: rand.New(rand.NewPCG(seed, 0x7469646d)), done: map[*memNode]*memNode{}}
-	return &Mem{root: c.node(m.root), locks: map[string]bool{}, clock: m.clock}
+	return &Mem{Now: m.Now, root: c.node(m.root), locks: map[string]bool{}, clock: m.clock}
 }
 
 type crash struct {

@@ -15,6 +15,9 @@ import (
 // that a test can crash it. Its modification times come from a counter: every
 // change is one second later than the last, starting at the Unix epoch.
 type Mem struct {
+	// Now, if set before the first use, replaces that counter.
+	Now func() time.Time
+
 	mu    sync.Mutex
 	root  *memNode
 	locks map[string]bool
@@ -27,6 +30,7 @@ type memNode struct {
 
 	data   []byte // file: what readers see
 	synced []byte // file: what survives any crash
+	same   int64  // file: data and synced are equal below this position
 
 	dir     bool
 	entries map[string]*memNode // directory: what readers see
@@ -65,6 +69,9 @@ func setEntry(m map[string]*memNode, s dirSet) {
 }
 
 func (m *Mem) now() time.Time {
+	if m.Now != nil {
+		return m.Now()
+	}
 	m.clock++
 	return time.Unix(m.clock, 0)
 }
@@ -122,7 +129,7 @@ func (m *Mem) open(name string, create, empty bool) (File, error) {
 	case n.dir:
 		return nil, pathError("open", name, fs.ErrInvalid)
 	case empty:
-		n.data, n.mod = nil, m.now()
+		n.data, n.same, n.mod = nil, 0, m.now()
 	}
 	return &memFile{m: m, n: n, name: name}, nil
 }
@@ -357,6 +364,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.m.mu.Unlock()
 	f.n.resize(max(off+int64(len(p)), int64(len(f.n.data))))
 	f.n.mod = f.m.now()
+	f.n.same = min(f.n.same, off)
 	return copy(f.n.data[off:], p), nil
 }
 
@@ -366,7 +374,7 @@ func (n *memNode) resize(size int64) {
 		n.data = slices.Grow(n.data, int(size-have))[:size]
 		clear(n.data[have:])
 	} else {
-		n.data = n.data[:size]
+		n.data, n.same = n.data[:size], min(n.same, size)
 	}
 }
 
@@ -393,7 +401,8 @@ func (f *memFile) Sync() error {
 		return err
 	}
 	defer f.m.mu.Unlock()
-	f.n.synced = append(f.n.synced[:0], f.n.data...)
+	f.n.synced = append(f.n.synced[:f.n.same], f.n.data[f.n.same:]...)
+	f.n.same = int64(len(f.n.data))
 	return nil
 }
 

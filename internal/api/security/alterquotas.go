@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/api"
 	"tidemark/internal/controller"
+	"tidemark/internal/environ"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quota"
 	"tidemark/internal/wire"
@@ -16,8 +17,10 @@ import (
 )
 
 // RegisterQuotaDecisions adds AlterClientQuotas (key 49) to a controller's listener.
-func RegisterQuotaDecisions(h *api.Handlers, s api.Submitter) {
-	h.Register(wire.KeyAlterClientQuotas, api.Decided(s, alterQuotas))
+func RegisterQuotaDecisions(h *api.Handlers, s api.Submitter, env environ.Env) {
+	h.Register(wire.KeyAlterClientQuotas, api.Decided(s, func(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.Response, error) {
+		return alterQuotas(ctx, env, s, c)
+	}))
 }
 
 // lookupMax limits the total DNS lookup time of one request.
@@ -25,7 +28,7 @@ const lookupMax = 5 * time.Second
 
 // alterQuotas handles AlterClientQuotas (KIP-546). Unresolvable ip entities are rejected here,
 // because the controller core does no DNS lookups.
-func alterQuotas(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.Response, error) {
+func alterQuotas(ctx context.Context, env environ.Env, s api.Submitter, c *api.Call) (kmsg.Response, error) {
 	req := c.Msg.(*kmsg.AlterClientQuotasRequest)
 	out := kmsg.NewPtrAlterClientQuotasResponse()
 	r := &controller.AlterClientQuotas{ValidateOnly: req.ValidateOnly}
@@ -46,7 +49,7 @@ func alterQuotas(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.Respon
 		for _, op := range e.Ops {
 			ch.Ops = append(ch.Ops, controller.QuotaOp{Key: op.Key, Value: op.Value, Remove: op.Remove})
 		}
-		if host != "" && !resolves(looking, host) {
+		if host != "" && !resolves(looking, env, host) {
 			oe.ErrorCode = kerr.InvalidRequest.Code
 			oe.ErrorMessage = kmsg.StringPtr(host + " is not a valid IP or resolvable host.")
 		} else {
@@ -65,10 +68,10 @@ func alterQuotas(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.Respon
 	return out, nil
 }
 
-func resolves(ctx context.Context, host string) bool {
+func resolves(ctx context.Context, env environ.Env, host string) bool {
 	if net.ParseIP(host) != nil {
 		return true
 	}
-	ips, err := net.DefaultResolver.LookupHost(ctx, host)
+	ips, err := env.LookupHost(ctx, host)
 	return err == nil && len(ips) > 0
 }

@@ -60,7 +60,7 @@ func (l *Links) Lookups(img *metadata.Image) []report.Lookup {
 	var wg sync.WaitGroup
 	for i, host := range hosts {
 		wg.Go(func() {
-			_, err := net.DefaultResolver.LookupHost(ctx, host)
+			_, err := l.cfg.Brokers.Env.LookupHost(ctx, host)
 			if out[i].Found = err == nil; err != nil && peer.Errno(err) != "NXDOMAIN" {
 				out[i] = report.Lookup{}
 			}
@@ -74,8 +74,7 @@ func (l *Links) Lookups(img *metadata.Image) []report.Lookup {
 func (l *Links) probeAdvertised(ctx context.Context, e metadata.Endpoint) report.Advertised {
 	const ssl, saslSSL = 1, 3
 	out := report.Advertised{Listener: e.Name}
-	var d net.Dialer
-	nc, err := d.DialContext(ctx, "tcp", e.Address())
+	nc, err := l.cfg.Brokers.Env.Dial(ctx, e.Address())
 	if err != nil {
 		failed := attempt{err: err}.classify()
 		out.Error, out.Step, out.Errno = failed.Error, failed.Step, failed.Errno

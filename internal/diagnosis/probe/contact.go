@@ -11,11 +11,11 @@ import (
 
 // attempt is a probe that has failed, or still has no response.
 type attempt struct {
-	tcp       *net.TCPConn // nil unless the TCP connection was established
-	sasl      bool         // the peer has accepted the mechanism, and the exchange is in progress
-	resolving bool         // the host name has not been resolved yet
-	padded    bool         // a small request has had a response, and a large one was sent
-	err       error        // nil if there is no response
+	tcp       net.Conn // nil unless the TCP connection was established
+	sasl      bool     // the peer has accepted the mechanism, and the exchange is in progress
+	resolving bool     // the host name has not been resolved yet
+	padded    bool     // a small request has had a response, and a large one was sent
+	err       error    // nil if there is no response
 }
 
 // classify says why a peer does not respond. A host acknowledges TCP segments even while the process on

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"tidemark/internal/diagnosis/report"
@@ -48,7 +47,7 @@ type linkKey struct {
 // linkProbe is the state of one link. links.mu guards it.
 type linkProbe struct {
 	conn              *peer.Conn
-	tcp               *net.TCPConn // nil until the TCP connection is established
+	tcp               net.Conn // nil until the TCP connection is established
 	dialed            time.Time
 	began             time.Time     // of the latest probe
 	done              chan struct{} // closed when it has ended
@@ -272,7 +271,7 @@ func (l *Links) connect(ctx context.Context, k linkKey, p *linkProbe, o peer.Opt
 		_ = old.Close()
 	}
 	o.Dialer = func(ctx context.Context, addr string) (net.Conn, error) {
-		d := net.Dialer{Control: func(_, address string, _ syscall.RawConn) error { // runs between the lookup and connect
+		nc, err := o.Env.DialTraced(ctx, addr, func(address string) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			if p.resolving {
@@ -282,12 +281,10 @@ func (l *Links) connect(ctx context.Context, k linkKey, p *linkProbe, o peer.Opt
 				p.addresses = append(p.addresses, ip)
 			}
 			p.resolved()
-			return nil
-		}}
-		nc, err := d.DialContext(ctx, "tcp", addr)
+		})
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		p.tcp, _ = nc.(*net.TCPConn)
+		p.tcp = nc
 		return nc, err
 	}
 	if login := o.Login; login != nil {

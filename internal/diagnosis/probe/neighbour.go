@@ -18,7 +18,7 @@ import (
 type neighbour struct {
 	asking chan struct{} // semaphore, held during a query
 	conn   *peer.Conn    // guarded by asking
-	tcp    *net.TCPConn  // the socket of conn
+	tcp    net.Conn      // the socket of conn
 
 	mu       sync.Mutex
 	contact  report.Contact // "" before the first question
@@ -255,9 +255,8 @@ func (n *neighbour) probe(ctx context.Context, at Endpoint) (report.Contact, str
 	o := at.dial
 	n.tcp = nil
 	o.Dialer = func(ctx context.Context, addr string) (net.Conn, error) {
-		var d net.Dialer
-		nc, err := d.DialContext(ctx, "tcp", addr)
-		n.tcp, _ = nc.(*net.TCPConn)
+		nc, err := o.Env.Dial(ctx, addr)
+		n.tcp = nc
 		return nc, err
 	}
 	c, err := peer.Dial(ctx, at.addr, o)
