@@ -46,15 +46,24 @@ type deployment struct {
 	finish, kill   context.CancelFunc
 }
 
+func newDeployment(ctx context.Context, l *ledger, options []kgo.Opt) *deployment {
+	d := &deployment{ledger: l, options: options}
+	d.alive, d.kill = context.WithCancel(ctx)
+	d.running, d.finish = context.WithCancel(d.alive)
+	return d
+}
+
 func (w *world) startApplications() {
 	w.note("start the applications with $%s", w.active.name)
-	d := &deployment{ledger: w.ledger, options: w.active.clientOptions(applicationUser)}
-	d.alive, d.kill = context.WithCancel(w.ctx)
-	d.running, d.finish = context.WithCancel(d.alive)
+	d := newDeployment(w.ctx, w.ledger, w.active.clientOptions(applicationUser))
 	w.deployment = d
 	first := w.ledger.nextID()
 	d.supervise(producer, d.produce)
 	w.awaitProgress(first, producer)
+	d.startConsumers()
+}
+
+func (d *deployment) startConsumers() {
 	d.supervise(classicGroup, func() error { return d.consume(classicGroup) })
 	d.supervise(consumerGroup, func() error { return d.consume(consumerGroup, kgo.ServerSideBalancer()) })
 	d.supervise(pipeline, d.transform)

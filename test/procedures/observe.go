@@ -20,11 +20,7 @@ func (w *world) check() {
 	w.awaitProgress(passed, producer, classicGroup, consumerGroup, pipeline, shareGroup)
 	promised := w.ledger.snapshot()
 	read := w.read(w.active, topics...)
-	w.report(w.ledger.checkRecords(read, promised, topics...)...)
-	w.report(w.ledger.pin(read)...)
-	w.report(w.ledger.checkConsumer(classicGroup, read, passed)...)
-	w.report(w.ledger.checkConsumer(consumerGroup, read, passed)...)
-	w.report(w.ledger.checkPipeline(read, passed)...)
+	w.report(w.ledger.checkOrdered(read, promised, passed)...)
 	// A share group delivers out of order when a lock expires, and metadata reaches the brokers one by one.
 	var remaining []violation
 	admin := w.client(w.active, adminUser)
@@ -41,23 +37,33 @@ func (w *world) check() {
 	w.report(remaining...)
 }
 
+// checkOrdered checks the records, and the applications that receive them in order.
+func (l *ledger) checkOrdered(read logs, promised promises, passed int) []violation {
+	return slices.Concat(l.checkRecords(read, promised, topics...), l.pin(read),
+		l.checkConsumer(classicGroup, read, passed), l.checkConsumer(consumerGroup, read, passed), l.checkPipeline(read, passed))
+}
+
 // awaitProgress waits until the applications have processed a record with at least this ID in each partition.
 func (w *world) awaitProgress(id int, applications ...application) {
 	err := wait.Try(patience, func() error {
 		w.must(w.ctx.Err())
-		for _, a := range applications {
-			for _, p := range a.partitions {
-				if !w.ledger.passed(a.name, p, id) {
-					last, _ := w.deployment.errors.Load(a.name)
-					return fmt.Errorf("%s makes no progress on %s; its last error: %v", a.name, p, last)
-				}
-			}
-		}
-		return nil
+		return w.deployment.progress(id, applications...)
 	})
 	if err != nil {
 		w.abort(unavailable, "%v", err)
 	}
+}
+
+func (d *deployment) progress(id int, applications ...application) error {
+	for _, a := range applications {
+		for _, p := range a.partitions {
+			if !d.ledger.passed(a.name, p, id) {
+				last, _ := d.errors.Load(a.name)
+				return fmt.Errorf("%s makes no progress on %s; its last error: %v", a.name, p, last)
+			}
+		}
+	}
+	return nil
 }
 
 // traffic lets the applications do some rounds of work.
@@ -71,7 +77,7 @@ func (w *world) traffic(rounds int) {
 // read consumes the topics with a new client, from their start to at least their current end.
 func (w *world) read(s *site, names ...string) (read logs) {
 	err := w.poll(patience, func() (err error) {
-		read, err = w.tryRead(s, names)
+		read, err = tryRead(w.ctx, s.clientOptions(adminUser), names)
 		return err
 	})
 	if err != nil {
@@ -80,10 +86,14 @@ func (w *world) read(s *site, names ...string) (read logs) {
 	return read
 }
 
-func (w *world) tryRead(s *site, names []string) (logs, error) {
-	ctx, cancel := context.WithTimeout(w.ctx, patience/2)
+func tryRead(ctx context.Context, options []kgo.Opt, names []string) (logs, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience/2)
 	defer cancel()
-	cl := w.client(s, adminUser, kgo.ConsumeTopics(names...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	cl, err := kgo.NewClient(append(slices.Clip(options),
+		kgo.ConsumeTopics(names...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())...)
+	if err != nil {
+		return nil, err
+	}
 	defer cl.Close()
 	starts, startErr := kadm.NewClient(cl).ListStartOffsets(ctx, names...)
 	ends, endErr := kadm.NewClient(cl).ListEndOffsets(ctx, names...)
