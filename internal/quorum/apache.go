@@ -92,7 +92,7 @@ func (n *Node) announceEpoch() {
 	if n.cfg.BeginEpoch == nil || time.Since(r.announced) < announceInterval {
 		return
 	}
-	e := n.self.Endpoint
+	e := r.members[n.id].Endpoint
 	for _, m := range n.voterMembers() {
 		if n.heardSince(m.RaftID(), time.Time{}) {
 			continue

@@ -62,6 +62,8 @@
 //     as that of a later snapshot does.
 //  14. The log is trimmed for an unreadable record only below a durable snapshot
 //     that Apache Kafka can read (readable.go).
+//  15. A member's endpoint is replaced, in memory or in the log, only by one at which
+//     the member was reached. A single voter may also replace one that fails (endpoints.go).
 //
 // # WAL format
 //

@@ -427,5 +427,6 @@ func (n *Node) address(m Member) Peer {
 			return Peer{Node: m.Node, Endpoint: v.Endpoint}
 		}
 	}
+	m.Endpoint = cmp.Or(n.advertised.get(m.RaftID()).verified, m.Endpoint)
 	return peerOf(m)
 }

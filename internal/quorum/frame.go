@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
 
@@ -33,6 +34,9 @@ type envelope struct {
 	To      uint64 `json:"to,omitempty"` // Raft id that a raft frame is meant for
 
 	Recovery uint64 `json:"recovery,omitempty"` // term in which the sender's quorum was recovered
+
+	Recorded *metadata.Endpoint `json:"recorded,omitempty"` // raft, part: the sender's endpoint in the log, unless From has it
+	Reached  bool               `json:"reached,omitempty"`  // answer: the requester was reached at its advertised endpoint
 
 	AutoJoin bool        `json:"autoJoin,omitempty"` // the sender wants to be a voter
 	Survey   bool        `json:"survey,omitempty"`   // hello: report End

@@ -29,6 +29,8 @@ type Node struct {
 	watch *observers
 	meter meter
 
+	advertised advertisements
+
 	parts     assemblies // of appends that arrive in parts
 	downloads window     // of snapshots and copied logs
 
@@ -137,6 +139,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n.self = Member{Node: cfg.NodeID, Dir: cfg.DirectoryID, Life: st.life, Endpoint: cfg.Endpoint}
 	n.id = n.self.RaftID()
+	n.advertised.byID = map[uint64]advertisement{}
 	n.group.Store(st.form.Group)
 	n.store = &storage{wal: w, snapshot: n.raftSnapshot}
 	n.ctx, n.cancel = context.WithCancel(context.Background())

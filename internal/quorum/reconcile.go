@@ -210,11 +210,11 @@ func (n *Node) recordEndpoint() bool {
 	r := &n.raft
 	for _, m := range r.members.list() {
 		id := m.RaftID()
-		now, ok := r.known[id]
-		if id == n.id {
-			now, ok = n.self, true
+		if id == n.id && m != n.self && len(r.conf.Voters) == 1 {
+			n.verifyAlone(m)
 		}
-		if ok && now != m {
+		a := n.advertised.get(id)
+		if now := a.member; a.fresh() && a.works() && now != m {
 			n.cfg.Log.Info("quorum member "+
 				"endpoint changed", "member", now.String(), "host", now.Endpoint.Host, "port", now.Endpoint.Port)
 			return n.changeConf(confContext{Add: []Member{now}}, singleChange(pb.ConfChangeUpdateNode, id))

@@ -38,15 +38,16 @@ type sender struct {
 // send queues a message for a peer. Runs on the loop.
 func (n *Node) send(m *pb.Message) {
 	id := m.GetTo()
-	s := n.raft.senders[id]
-	if s == nil {
-		to, ok := n.raft.members[id]
-		if !ok {
-			if to, ok = n.raft.known[id]; !ok {
-				return // learnt from its next frame
-			}
+	to, ok := n.raft.members[id]
+	if !ok {
+		if to, ok = n.raft.known[id]; !ok {
+			return // learnt from its next frame
 		}
-		s = &sender{n: n, id: id, peer: n.address(to), in: make(chan *pb.Message, sendQueueMax)}
+	}
+	s := n.raft.senders[id]
+	if peer := n.address(to); s == nil || s.peer != peer {
+		n.stopSender(id)
+		s = &sender{n: n, id: id, peer: peer, in: make(chan *pb.Message, sendQueueMax)}
 		s.ctx, s.stop = context.WithCancel(n.ctx)
 		n.raft.senders[id] = s
 		n.spawn(s.run)
@@ -61,17 +62,20 @@ func (n *Node) send(m *pb.Message) {
 	}
 }
 
-// forgetSenders ends senders to peers that are no members or have moved.
+// forgetSenders ends senders to peers that are no members.
 func (n *Node) forgetSenders() {
-	for id, s := range n.raft.senders {
-		m, ok := n.raft.members[id]
-		if !ok {
-			m, ok = n.raft.known[id]
+	for id := range n.raft.senders {
+		_, member := n.raft.members[id]
+		if _, known := n.raft.known[id]; !member && !known {
+			n.stopSender(id)
 		}
-		if !ok || n.address(m) != s.peer {
-			s.stop()
-			delete(n.raft.senders, id)
-		}
+	}
+}
+
+func (n *Node) stopSender(id uint64) {
+	if s := n.raft.senders[id]; s != nil {
+		s.stop()
+		delete(n.raft.senders, id)
 	}
 }
 
@@ -87,7 +91,8 @@ func (s *sender) run() {
 		}
 		if (err == nil) != up {
 			up = err == nil
-			s.n.cfg.Log.Info("controller reachability changed", "peer", s.peer.Node, "reachable", up, "err", err)
+			s.n.cfg.Log.Info("controller reachability changed", "peer", s.peer.Node, "reachable", up,
+				"endpoint", address(s.peer.Endpoint), "err", err)
 		}
 	}
 }
@@ -204,6 +209,10 @@ func (s *sender) giveUp() {
 
 func (s *sender) call(e envelope, body []byte) error {
 	e.To = s.id
+	p, _ := s.n.board.look()
+	if m, ok := p.members[s.n.id]; ok && m != e.From {
+		e.Recorded = new(m.Endpoint)
+	}
 	frame, err := encodeFrame(e, body)
 	if err != nil {
 		return err
@@ -223,6 +232,7 @@ func (s *sender) call(e envelope, body []byte) error {
 	m.bytesIn.Add(int64(len(out)))
 	answer, _, err := decodeFrame(out)
 	s.n.yieldToRecovered(answer)
+	s.n.noteEndpoint(answer)
 	switch {
 	case err != nil || answer.Error == "":
 		return err
@@ -246,6 +256,7 @@ func (n *Node) ask(ctx context.Context, to Peer, e envelope) (envelope, []byte, 
 	}
 	answer, body, err := decodeFrame(out)
 	n.yieldToRecovered(answer)
+	n.noteEndpoint(answer)
 	if err == nil && answer.Error != "" {
 		err = fmt.Errorf("%s request rejected by node %d: %s", e.Kind, to.Node, answer.Error)
 	}
@@ -276,6 +287,8 @@ func (n *Node) answer(e envelope, body []byte) (envelope, []byte) {
 		out.Error = ErrClosed.Error()
 		return out, nil
 	}
+	n.noteEndpoint(e)
+	out.Reached = e.From.Endpoint.Host != "" && n.advertised.get(e.From.RaftID()).verified == e.From.Endpoint
 	switch e.Kind {
 	case frameHello:
 		n.answerHello(e, &out)
@@ -317,6 +330,9 @@ func (n *Node) receive(e envelope, body []byte) error {
 		return err
 	}
 	from := e.From.RaftID()
+	if e.Recorded != nil { // address prefers the advertised endpoint once that is verified
+		e.From.Endpoint = *e.Recorded
+	}
 	n.calls.put(func() {
 		n.meet(from, e.From)
 		n.notePeer(from, func(h *heard) { h.autoJoin = e.AutoJoin })
@@ -337,9 +353,9 @@ func (n *Node) receive(e envelope, body []byte) error {
 	return nil
 }
 
-// meet remembers where a peer is that may not be a member yet, or has moved.
+// meet remembers where a peer is that may not be a member yet.
 func (n *Node) meet(id uint64, m Member) {
-	if n.raft.members[id] == m {
+	if _, member := n.raft.members[id]; member {
 		delete(n.raft.known, id)
 		return
 	}

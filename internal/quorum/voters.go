@@ -312,5 +312,14 @@ func (n *Node) UpdateVoter(ctx context.Context, epoch model.LeaderEpoch, r Voter
 		return fmt.Errorf("%w: node %d with directory ID %s is not a voter", ErrVoterNotFound, r.Node, r.Dir)
 	}
 	m.Endpoint, _ = n.controllerEndpoint(r.Endpoints)
-	return n.do(ctx, func() { n.meet(id, m) }) // reconcile records a difference
+	if m != p.members[id] {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		if err := n.cfg.Transport.Probe(ctx, peerOf(m)); err != nil { // the voter repeats its request
+			n.verify(m, func() error { return err })
+			return fmt.Errorf("%w: node %d is unreachable at %s: %w", ErrChangeTimedOut, m.Node, address(m.Endpoint), err)
+		}
+	}
+	n.advertised.confirm(m) // reconcile records a difference
+	return nil
 }

@@ -251,6 +251,12 @@ func TestUpdateVoter(t *testing.T) {
 		c.stop(id)
 		moved, epoch, all := c.request(id), l.View().Epoch, metadata.VersionRange{Max: 1}
 		moved.Endpoints[0].Port = 7777
+		if err := l.UpdateVoter(c.t.Context(), epoch, moved, all); !errors.Is(err, ErrChangeTimedOut) {
+			t.Errorf("an endpoint without a listener: %v", err)
+		}
+		c.net.mu.Lock()
+		c.net.dying[id] = time.Now().Add(time.Minute) // accepts connections, but no private frames
+		c.net.mu.Unlock()
 		for want, err := range map[error]error{
 			ErrFencedEpoch:    l.UpdateVoter(c.t.Context(), epoch-1, moved, all),
 			ErrUnknownEpoch:   l.UpdateVoter(c.t.Context(), epoch+1, moved, all),
