@@ -40,6 +40,8 @@ func (c *Controller) Submit(ctx context.Context, req any) (resp any, err error) 
 			repair.LogReadable = c.cfg.LogReadable()
 		}
 		return resp, err
+	case *controller.UnregisterController:
+		r.IsVoter = slices.ContainsFunc(c.cfg.Quorum.Image().Voters, func(v metadata.Voter) bool { return v.ID == r.Controller })
 	case *controller.IncrementalAlterConfigs:
 		set := c.newConfigSet()
 		for _, res := range r.Resources {

@@ -43,6 +43,10 @@ func (c *Core) decideUnregisterController(t *step, r *UnregisterController) *Unr
 	case t.img.MetadataVersion() < levelUnregister:
 		return &UnregisterControllerResponse{Result: fail(UnsupportedVersion,
 			"The current MetadataVersion is too old to support controller unregistration.")}
+	case r.IsVoter:
+		// A feature upgrade would no longer consider what this voter supports (KAFKA-20865).
+		return &UnregisterControllerResponse{Result: fail(InvalidRequest,
+			"Controller %d is a voter. Remove it from the quorum before unregistering it.", r.Controller)}
 	case t.img.Controllers[r.Controller] == nil:
 		return &UnregisterControllerResponse{Result: fail(ControllerNotRegistered,
 			"Controller ID %d is not currently registered", r.Controller)}

@@ -352,7 +352,11 @@ type RegisterControllerResponse struct{ Result }
 
 // UnregisterController removes a controller's registration (KIP-1312); the voters of
 // the quorum stay as they are.
-type UnregisterController struct{ Controller model.BrokerID }
+type UnregisterController struct {
+	Controller model.BrokerID
+	// IsVoter is set by package active. The core learns of a voter change only with its own next commit.
+	IsVoter bool
+}
 
 // UnregisterControllerResponse is the outcome.
 type UnregisterControllerResponse struct{ Result }
