@@ -102,7 +102,7 @@ func (l *Leadership[C]) replay(core C) (model.Offset, error) {
 			if err != nil {
 				return fmt.Errorf("batch at %d: %w", b.BaseOffset(), err)
 			}
-			own := coreio.Record{Key: r.Key, Value: r.Value}
+			own := coreio.Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp}
 			at(core, r.Offset)
 			if b.Transactional() {
 				err = applyPending(core, b.ProducerID(), own)

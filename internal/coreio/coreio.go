@@ -12,7 +12,10 @@ import (
 )
 
 // Record is a record of an internal topic. A nil Value is a tombstone.
-type Record struct{ Key, Value []byte }
+type Record struct {
+	Key, Value []byte
+	Timestamp  int64 // when it was written, in ms; set only while a log is loaded
+}
 
 // Ticket names a request that waits; its answer carries it.
 type Ticket uint64

@@ -368,6 +368,37 @@ func TestDeletionAndExpiryOfConsumerGroups(t *testing.T) {
 	}
 }
 
+func TestOffsetsExpireFromWhenTheGroupBecameEmpty(t *testing.T) {
+	const retention = time.Hour
+	for name, afterLeaving := range map[string]func(*harness){
+		"same coordinator": func(*harness) {},
+		"new coordinator": func(h *harness) { // the group has no owner, so its records are those of Apache Kafka
+			last := h.log[len(h.log)-1].Records
+			for i := range last {
+				last[i].Timestamp = h.now.UnixMilli()
+			}
+			h.compact()
+			h.failover()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, func(c *Config) { c.OffsetsRetention, c.RetentionCheck = retention, time.Minute })
+			h.beat("A", 0, "2 [a0 a1 a2 a3]")
+			h.want(h.commit("A", 2, "a0"), "OK")
+			for range 2 * retention / (30 * time.Second) {
+				h.wait(30 * time.Second)
+				h.beat("A", 2, "2")
+			}
+			h.beat("A", -1, "-1")
+			afterLeaving(h)
+			h.wait(retention - time.Minute)
+			h.want(h.offset(false), "7")
+			h.wait(2 * time.Minute)
+			h.wantGroup("none")
+		})
+	}
+}
+
 func TestMemberChurnDoesNotAccumulateTimers(t *testing.T) {
 	h := revoking(t)
 	for range 3 * staleEntriesMin {

@@ -62,8 +62,8 @@ func (c *Core) replayEpochTags(kind int16, rec coreio.Record) {
 		return
 	}
 	key := reader{p: rec.Key[2:]}
-	g := c.groups[key.str()] // replaying a value creates its group
-	g.epochTime = 0
+	g := c.groups[key.str()]    // replaying a value creates its group
+	g.epochTime = rec.Timestamp // Apache Kafka writes no tagEpochTime
 	r := reader{p: rec.Value[epochTagsAt(kind):], compact: true}
 	r.tags(func(tag uint64, field []byte) {
 		switch tag {

@@ -63,7 +63,7 @@ func (c *Core) expireOffsets(g *group, now time.Time) {
 
 // offsetExpired: retention counts from the time the group became empty, or from
 // the commit for topics that a living group does not consume and for groups
-// that never had members or use the consumer protocol.
+// that never had members.
 func (g *group) offsetExpired(o Offset, now time.Time, retention time.Duration) bool {
 	if o.Mark().Origin == mirror.Copied { // the source may be unreachable for longer than the retention
 		return false
@@ -74,6 +74,10 @@ func (g *group) offsetExpired(o Offset, now time.Time, retention time.Duration) 
 	since := o.CommitTime
 	if g.state == Empty && g.protocolType != "" && g.stateTime >= 0 {
 		since = g.stateTime
+	}
+	// The last member's departure began the epoch. A member that returns with a regex has no topics until that is resolved.
+	if cg := g.consumer; cg != nil && (len(cg.members) == 0 || len(cg.resolved) < len(cg.regexes)) {
+		since = max(since, g.epochTime)
 	}
 	if o.mark != nil { // the group may have had its last members here long before the promotion
 		since = max(since, o.CommitTime)
