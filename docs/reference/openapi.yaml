@@ -1507,6 +1507,20 @@ components:
         reason:
           type: string
       type: object
+    explain.FailedLoad:
+      properties:
+        attempts:
+          type: integer
+        partition:
+          type: integer
+        reason:
+          type: string
+        since:
+          format: date-time
+          type: string
+        topic:
+          type: string
+      type: object
     explain.FailedReplica:
       properties:
         cause:
@@ -2334,6 +2348,12 @@ components:
             - "null"
         exposedHttp:
           type: string
+        failedLoads:
+          items:
+            $ref: '#/components/schemas/explain.FailedLoad'
+          type:
+            - array
+            - "null"
         failedReplicas:
           items:
             $ref: '#/components/schemas/explain.FailedReplica'
@@ -2562,6 +2582,12 @@ components:
         unanswered:
           items:
             $ref: '#/components/schemas/explain.Unanswered'
+          type:
+            - array
+            - "null"
+        unreachableEndpoints:
+          items:
+            $ref: '#/components/schemas/explain.UnreachableEndpoint'
           type:
             - array
             - "null"
@@ -3245,6 +3271,20 @@ components:
           type: string
         seconds:
           type: number
+      type: object
+    explain.UnreachableEndpoint:
+      properties:
+        address:
+          type: string
+        controller:
+          type: integer
+        listener:
+          type: string
+        reason:
+          type: string
+        since:
+          format: date-time
+          type: string
       type: object
     explain.Wait:
       properties:

@@ -119,10 +119,11 @@ func (c *Coordinator) MetadataChanged(img *metadata.Image, d *metadata.Delta) {
 	if len(names) == 0 && !created {
 		return
 	}
+	offset := img.Offset // a partition that fails to load keeps the function, which must not keep the image
 	for _, l := range c.host.Leaderships() {
 		l.Tell(func(core *group.Core, _ time.Time) coreio.Effects {
 			if created {
-				core.TopicsCreated(img.Offset)
+				core.TopicsCreated(offset)
 			}
 			if len(names) == 0 {
 				return coreio.Effects{}

@@ -35,3 +35,6 @@ func (c *Coordinator) takeCounters(core *group.Core) {
 	defer c.totals.Unlock()
 	c.totals.Add(core.TakeCounters())
 }
+
+// FailedLoads lists the partitions that fail to load.
+func (c *Coordinator) FailedLoads() []corehost.FailedLoad { return c.host.FailedLoads() }

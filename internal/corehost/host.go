@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
@@ -53,7 +54,7 @@ func (h *Host[C]) Resigned(tp model.TopicPartition, epoch model.LeaderEpoch) {
 
 // Lead is Elected for any log.
 func (h *Host[C]) Lead(partition int32, epoch model.LeaderEpoch, log Log) {
-	l := &Leadership[C]{host: h, partition: partition, epoch: epoch, log: log}
+	l := &Leadership[C]{host: h, partition: partition, epoch: epoch, log: log, retry: backoff.New(h.o.Retry, loadRetryMax)}
 	l.mu.mutex = make(mutex, 1)
 	l.mu.replies = map[coreio.Ticket]func(any, error){}
 	h.mu.Lock()

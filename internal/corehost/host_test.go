@@ -247,7 +247,7 @@ func TestALogThatCantBeReadIsNotServed(t *testing.T) {
 		n.log.Add(b.Build())
 		n.log.Commit()
 		n.lead(1)
-		if s := n.state("a"); s != coreio.ErrNotCoordinator.Error() {
+		if s := n.state("a"); s != coreio.ErrLoading.Error() {
 			t.Fatalf("state %q", s)
 		}
 		if !strings.Contains(n.logs.String(), errNoName.Error()) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/backoff"
 	"tidemark/internal/coreio"
 	"tidemark/internal/model"
 	"tidemark/internal/purgatory"
@@ -15,7 +16,8 @@ import (
 // state of a Leadership:
 //
 //	loading -> active    everything is replayed and committed // invariant 1
-//	loading -> gone      the leadership ended, or the log can't be read
+//	loading -> loading   the replay failed, and is retried with a new core
+//	loading -> gone      the leadership ended
 //	active  -> gone      the leadership ended
 type state uint8
 
@@ -31,7 +33,9 @@ type Leadership[C Core] struct {
 	partition int32
 	epoch     model.LeaderEpoch
 	log       Log
-	appending atomic.Pointer[time.Time] // when the running append began; nil if there is none
+	appending atomic.Pointer[time.Time]  // when the running append began; nil if there is none
+	failure   atomic.Pointer[FailedLoad] // nil unless the last replay failed
+	retry     backoff.Backoff            // owned by the running attempt to load
 
 	mu struct {
 		mutex
@@ -43,7 +47,6 @@ type Leadership[C Core] struct {
 		timer       *time.Timer
 		armed       time.Time // when the timer fires, zero if it doesn't
 		loadTime    time.Duration
-		loadFailed  bool
 		afterLoad   []func(core C, now time.Time) coreio.Effects
 	}
 }

@@ -18,18 +18,14 @@ func (l *Leadership[C]) load() {
 	began := l.host.o.Now()
 	core := l.host.o.New(l.partition, l.epoch)
 	end, err := l.replay(core)
-	if err != nil && (!l.is(loading) || l.deposed() != nil) { // the leadership has ended; the log is not at fault
-		l.end()
-		return
-	}
 	if err != nil {
-		l.host.o.Logger.Error(l.host.o.Name+": failed to load partition", "partition", l.partition, "epoch", int32(l.epoch), "err", err)
-		l.mu.Lock()
-		l.mu.loadFailed = true
-		l.mu.Unlock()
-		l.end()
+		if l.is(loading) && l.deposed() == nil { // otherwise the log is not at fault
+			l.recordFailure(err)
+		}
+		l.retryLoad()
 		return
 	}
+	l.failure.Store(nil)
 	l.awaitLoaded(core, end, began)
 }
 

@@ -53,10 +53,10 @@ func (l *Leadership[C]) addTo(s *Stats, inspect func(C)) {
 	case l.mu.state == active:
 		s.LoadTimeMax, s.LoadTimeAvg = max(s.LoadTimeMax, l.mu.loadTime), s.LoadTimeAvg+l.mu.loadTime
 		inspect(l.mu.core)
+	case l.failure.Load() != nil:
+		s.Failed++
 	case l.mu.state == loading:
 		s.Loading++
-	case l.mu.loadFailed:
-		s.Failed++
 	default:
 		return // another broker was elected, and the metadata will follow
 	}

@@ -78,6 +78,7 @@ const (
 	CodeConfigMismatch         Code = "CONFIG_MISMATCH"
 	CodeSettingIneffective     Code = "SETTING_NOT_IN_EFFECT"
 	CodeCoordinatorUnavailable Code = "COORDINATOR_UNAVAILABLE"
+	CodeCoordinatorLoadFailed  Code = "COORDINATOR_LOAD_FAILED"
 	CodeDiskStalled            Code = "DISK_STALLED"
 	CodeBrokerDegraded         Code = "BROKER_DEGRADED"
 	CodeBrokerSuperseded       Code = "BROKER_SUPERSEDED"

@@ -110,7 +110,7 @@ var detectFaults = []func(*inquiry){
 	checkFollowerRetention, checkConsumerRetention,
 	checkSlowDisks, checkSlowLinks, checkDemotions, checkReassignments, checkHeldReassignments, checkLinkLimits, checkFollowers,
 	checkOfflinePartitions, checkDegraded, checkProduceLatency, checkClientAddresses, checkUnreachedLeaders,
-	checkInternalTopics, checkConfigDrift, checkTieredStorage, checkMirrors, checkMirrorFences,
+	checkInternalTopics, checkConfigDrift, checkTieredStorage, checkMirrors, checkMirrorFences, checkCoordinatorLoads,
 }
 
 // joinSymptoms adds what clients experience to the fault that explains it. A symptom without one becomes a finding.
@@ -128,7 +128,7 @@ var detectConditions = []func(*inquiry){
 	checkHotPartitions, checkEmptyBrokers,
 	checkStrays, checkThrottleConfigs, checkMinISR, checkLeaderBalance, checkCPU,
 	checkHTTPExposure, checkSuddenRetention, checkDeletedTopics,
-	checkQuorumRacks, checkRackNames, checkCrossRackReads,
+	checkQuorumRacks, checkRackNames, checkCrossRackReads, checkControllerEndpoints,
 	checkSlowLookups, checkSettingEffects, checkDefaultReplication,
 }
 

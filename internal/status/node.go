@@ -70,6 +70,7 @@ func (c *Collector) addCounters(parts *Parts, out *report.Node) {
 		out.MisroutedReads = parts.Broker.Readers.Misrouted()
 	}
 	out.StateLimits = parts.stateLimits(time.Now())
+	out.FailedLoads, out.UnreachableEndpoints = parts.failedLoads(), parts.unreachableEndpoints()
 	out.SessionLimits = parts.sessionLimits()
 	out.Events = c.nodeEvents(parts.image(), time.Now())
 	out.ThrottledClients = c.throttledClients(parts)

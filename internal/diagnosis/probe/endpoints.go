@@ -44,13 +44,14 @@ func (ps *Peers) endpoint(img *metadata.Image, id model.BrokerID) (p Endpoint, o
 		e, ok := img.Endpoint(id, ps.cfg.Listener)
 		return Endpoint{addr: e.Address(), dial: ps.cfg.Brokers, ApacheBroker: metadata.IsApache(b.Features)}, ok
 	}
-	if c := img.Controllers[id]; c != nil && len(c.Endpoints) > 0 {
-		return Endpoint{addr: c.Endpoints[0].Address(), dial: ps.cfg.Controllers}, true
-	}
+	// The quorum verifies the endpoints of voters. A registration has whatever the controller advertises.
 	for _, v := range img.Voters {
 		if v.ID == id && len(v.Endpoints) > 0 {
 			return Endpoint{addr: v.Endpoints[0].Address(), dial: ps.cfg.Controllers}, true
 		}
+	}
+	if c := img.Controllers[id]; c != nil && len(c.Endpoints) > 0 {
+		return Endpoint{addr: c.Endpoints[0].Address(), dial: ps.cfg.Controllers}, true
 	}
 	return p, false
 }

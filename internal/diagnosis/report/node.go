@@ -132,6 +132,9 @@ type Node struct {
 	// Clock is how far the node's clock is ahead of Asker's; Unsure is the margin of error.
 	Clock, Unsure time.Duration `json:"-"`
 
+	FailedLoads          []FailedLoad          `json:"failedLoads,omitempty"`
+	UnreachableEndpoints []UnreachableEndpoint `json:"unreachableEndpoints,omitempty"`
+
 	// These classify Short and TLSReloadErrors.
 	ShortCause      Cause            `json:"shortCause,omitzero"`
 	TLSReloadCauses map[string]Cause `json:"tlsReloadCauses,omitempty"`

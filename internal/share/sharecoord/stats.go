@@ -32,3 +32,6 @@ func (c *Coordinator) Stats() (s Stats) {
 	}
 	return s
 }
+
+// FailedLoads lists the partitions that fail to load.
+func (c *Coordinator) FailedLoads() []corehost.FailedLoad { return c.host.FailedLoads() }

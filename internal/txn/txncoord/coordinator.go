@@ -172,3 +172,6 @@ func (c *Coordinator) locate(id string) (int32, model.BrokerID) {
 	i := group.PartitionOf(id, int32(len(t.Partitions))) // both internal topics use the same hash
 	return i, t.Partitions[i].Leader
 }
+
+// FailedLoads lists the partitions that fail to load.
+func (c *Coordinator) FailedLoads() []corehost.FailedLoad { return c.host.FailedLoads() }

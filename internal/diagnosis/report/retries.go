@@ -1,0 +1,25 @@
+package report
+
+import (
+	"time"
+
+	"tidemark/internal/model"
+)
+
+// FailedLoad is a partition that the node leads, and whose coordinator it keeps trying to load.
+type FailedLoad struct {
+	Topic     string    `json:"topic"`
+	Partition int32     `json:"partition"`
+	Since     time.Time `json:"since"`
+	Attempts  int       `json:"attempts"`
+	Reason    string    `json:"reason"`
+}
+
+// UnreachableEndpoint is an endpoint that a running controller advertises, and at which the node keeps failing to reach it.
+type UnreachableEndpoint struct {
+	Controller model.BrokerID `json:"controller"`
+	Listener   string         `json:"listener"`
+	Address    string         `json:"address"`
+	Since      time.Time      `json:"since"`
+	Reason     string         `json:"reason"`
+}
