@@ -47,7 +47,6 @@ type Step struct {
 func (c *Conn) beginAuth() {
 	if c.srv.cfg.Login != nil {
 		c.login = c.srv.cfg.Login()
-		c.srv.auth.begin(c)
 		c.readUntil(time.Now().Add(authTimeout))
 	}
 }
@@ -88,6 +87,7 @@ func (c *Conn) handleAuthFrame(frame []byte) (bool, error) {
 	if !handles {
 		return false, nil
 	}
+	c.handshakeAdvanced()
 	step := c.login.Respond(frame, c.now)
 	c.count(step)
 	r := &Request{Conn: c, Received: c.now, at: c.at, unmetered: true}
@@ -176,11 +176,8 @@ func (c *Conn) linger() {
 	_, _ = io.CopyN(io.Discard, c.nc, left-n)
 }
 
-// endAuth cleans up a closing connection and returns the most specific reason for the close.
+// endAuth returns the most specific reason why a connection closes.
 func (c *Conn) endAuth(err error) error {
-	if c.login != nil && !c.authenticated {
-		c.srv.auth.end(c)
-	}
 	if c.pendingAuthErr != nil {
 		c.count(Step{Failed: true})
 		return c.pendingAuthErr

@@ -71,6 +71,7 @@ type Conn struct {
 	owner        atomic.Pointer[fair.Owner]
 	awaitsMemory atomic.Bool  // the reader waits for memory
 	paused       atomic.Int64 // until when nothing is read, unix ns; 0: it is read
+	stalledAt    atomic.Int64 // moment from which its unfinished handshake counts as stalled
 	dismissed    atomic.Bool  // see Dismiss
 	arrival      arrival
 	unread       unread
@@ -179,11 +180,15 @@ func (c *Conn) closeSocket() {
 
 // serve reads and handles requests until the connection ends.
 func (c *Conn) serve() {
-	err := c.handshake()
+	err := c.srv.auth.begin(c)
+	if err == nil {
+		err = c.handshake()
+	}
 	if err == nil {
 		c.beginAuth()
 		err = c.endAuth(c.read())
 	}
+	c.srv.auth.end(c)
 	if c.gathered > 0 {
 		c.drained()
 	}

@@ -7,28 +7,19 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/budget/fair"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 )
 
-const (
-	// handshakeMax is the TLS handshake timeout.
-	handshakeMax = 10 * time.Second
-	// unauthenticatedMax limits a listener's unauthenticated connections.
-	unauthenticatedMax = 1000
-)
-
-// ErrTooManyHandshakes closes the oldest unauthenticated connection of the address that has the most, once
-// the listener's limit is reached.
-var ErrTooManyHandshakes = report.TooManyHandshakes.Wrap(
-	errors.New("too many connections are waiting to complete a TLS or SASL handshake"))
+// handshakeMax is the TLS handshake timeout.
+const handshakeMax = 10 * time.Second
 
 // Security is a listener's TLS configuration.
 type Security struct {
@@ -47,8 +38,9 @@ type authTracker struct {
 	reauthSucceeded, reauthFailed atomic.Uint64
 	expired                       atomic.Uint64
 
+	limit int // of conns
 	mu    sync.Mutex
-	conns map[*Conn]time.Time // since when
+	conns fair.Slots[*Conn] // by address
 }
 
 // Entries counts successful and failed authentications since startup.
@@ -73,8 +65,7 @@ func (c *Conn) handshake() error {
 		return nil
 	}
 	e := &c.srv.auth
-	e.begin(c)
-	defer e.end(c)
+	sock.awaitTurn = func() error { return c.srv.tls.awaitTurn(c, sock) }
 	_ = c.nc.SetDeadline(time.Now().Add(handshakeMax)) // it fails on a closed connection, as reading does
 	err := sock.handshake()
 	if err == nil {
@@ -93,7 +84,9 @@ func (c *Conn) handshake() error {
 	}
 	if c.srv.cfg.Login == nil {
 		e.succeeded.Add(1)
+		e.end(c)
 	}
+	c.handshakeAdvanced()
 	_ = c.nc.SetDeadline(time.Time{})
 	if c.srv.stopping() { // Shutdown's deadline was just cleared
 		return ErrShutdown
@@ -149,44 +142,4 @@ func (c Config) describeHandshakeError(err error) error {
 		return report.UnencryptedAlert.Wrap(err)
 	}
 	return report.TLSFailed.Wrap(err)
-}
-
-func (e *authTracker) begin(c *Conn) {
-	e.mu.Lock()
-	if e.conns == nil {
-		e.conns = map[*Conn]time.Time{}
-	}
-	var late *Conn
-	if len(e.conns) >= unauthenticatedMax {
-		late = e.oldestLocked()
-		delete(e.conns, late)
-	}
-	e.conns[c] = time.Now()
-	e.mu.Unlock()
-	if late != nil {
-		late.Close(ErrTooManyHandshakes)
-	}
-}
-
-// oldestLocked returns the oldest connection of the address that has the most, so that a flood
-// evicts its own connections.
-func (e *authTracker) oldestLocked() (oldest *Conn) {
-	count, most := map[netip.Addr]int{}, 0
-	for c := range e.conns {
-		ip := ipOf(c.nc.RemoteAddr())
-		count[ip]++
-		most = max(most, count[ip])
-	}
-	for c, since := range e.conns {
-		if count[ipOf(c.nc.RemoteAddr())] == most && (oldest == nil || since.Before(e.conns[oldest])) {
-			oldest = c
-		}
-	}
-	return oldest
-}
-
-func (e *authTracker) end(c *Conn) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	delete(e.conns, c)
 }

@@ -104,6 +104,7 @@ type Server struct {
 
 	weigher  Weigher // h, if it is one
 	auth     authTracker
+	tls      *tlsQueue // nil without TLS
 	failures AuthFailures
 
 	bootstraps bootstraps
@@ -154,6 +155,10 @@ func newServer(cfg Config, h Handler) *Server {
 	s := &Server{cfg: cfg, h: h, stop: make(chan struct{}), killed: make(chan struct{})}
 	s.weigher, _ = h.(Weigher)
 	s.mu.conns = map[*Conn]struct{}{}
+	s.auth.limit = cfg.unauthenticatedMax()
+	if cfg.Security != nil {
+		s.tls = newTLSQueue(cfg.Security.TLS)
+	}
 	cfg.Memory.serves(s)
 	return s
 }
@@ -296,7 +301,7 @@ func (s *Server) socket(nc net.Conn) socket {
 	if s.cfg.Security == nil {
 		return newSocket(nc)
 	}
-	return newTLSSocket(nc, newSocket(nc), s.cfg.Security.TLS)
+	return newTLSSocket(nc, newSocket(nc), s.tls.config)
 }
 
 func (s *Server) tune(tc *net.TCPConn) {

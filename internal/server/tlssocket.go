@@ -24,7 +24,9 @@ type tlsSocket struct {
 	below    socket
 	tls      *tls.Conn
 
-	handshaking bool // reads block during the handshake
+	handshaking bool            // reads block during the handshake
+	awaitTurn   func() error    // called with the ClientHello; see tlsQueue
+	turn        []chan struct{} // the slots of tlsQueue that it holds
 
 	in struct { // of the reader goroutine
 		head *buffer // what the last wait has brought; nil: nothing
@@ -57,6 +59,7 @@ func newTLSSocket(nc net.Conn, below socket, cfg *tls.Config) *tlsSocket {
 func (s *tlsSocket) handshake() error {
 	s.handshaking = true
 	err := s.tls.Handshake()
+	s.endTurn()
 	if e := s.flush(true); err == nil { // after an error, this sends the alert
 		err = e
 	}
@@ -87,6 +90,7 @@ func (s *tlsSocket) Read(p []byte) (int, error) {
 	in.p = p
 	switch {
 	case s.handshaking:
+		s.endTurn()
 		if err = s.flush(true); err == nil {
 			n, err = s.below.read(in.direct, func() {})
 		}
