@@ -23,10 +23,7 @@ func (l Location) findEmptied(ctx context.Context, m *Manifest) (warnings []stri
 	if err != nil {
 		return nil, err
 	}
-	exists := map[string]bool{}
-	for _, e := range all {
-		exists[e.id] = true
-	}
+	exists := l.remainingCopies(ctx, all)
 	type search struct {
 		topic *Topic
 		index int
@@ -55,7 +52,8 @@ func (l Location) findEmptied(ctx context.Context, m *Manifest) (warnings []stri
 			p.Earlier, settled = old.earlierCopy(topics[s.topic.Name], s.topic, s.index, exists)
 			if p.Earlier != nil {
 				warnings = append(warnings, fmt.Sprintf("%s-%d has %d records, but had %d in an earlier backup; if they were deleted "+
-					"by mistake, restore with --backup %s", s.topic.Name, s.index, p.records(), p.Earlier.Records, p.Earlier.Backup))
+					"by mistake, restore with --backup %s --topic %[1]s",
+					s.topic.Name, s.index, p.records(), p.Earlier.Records, p.Earlier.Backup))
 			}
 			return settled
 		})
@@ -66,8 +64,24 @@ func (l Location) findEmptied(ctx context.Context, m *Manifest) (warnings []stri
 	return warnings, nil
 }
 
+// remainingCopies returns a function that reports whether a topic's copy in a backup has survived pruning.
+func (l Location) remainingCopies(ctx context.Context, all []entry) func(id, topic string) bool {
+	partial := map[string]*Manifest{}
+	return func(id, topic string) bool {
+		if !slices.Contains(all, entry{id: id}) {
+			return slices.Contains(all, entry{id, true})
+		}
+		m, loaded := partial[id]
+		if !loaded {
+			m, _ = l.load(ctx, entry{id: id})
+			partial[id] = m
+		}
+		return m == nil || m.holds(topic) // a read error must not end the copy's protection
+	}
+}
+
 // earlierCopy compares a partition of now with m's topic then, which may be nil. settled means that older backups do not matter.
-func (m *Manifest) earlierCopy(then, now *Topic, index int, exists map[string]bool) (found *Earlier, settled bool) {
+func (m *Manifest) earlierCopy(then, now *Topic, index int, exists func(id, topic string) bool) (found *Earlier, settled bool) {
 	was, p := then.partition(index), now.partition(index)
 	switch {
 	case was == nil:
@@ -79,7 +93,7 @@ func (m *Manifest) earlierCopy(then, now *Topic, index int, exists map[string]bo
 	threshold := emptiedRatio * p.records()
 	switch {
 	// The few records that arrive between two backups of an emptied partition must not replace the pointer.
-	case was.Earlier != nil && exists[was.Earlier.Backup] && was.Earlier.Records > threshold:
+	case was.Earlier != nil && exists(was.Earlier.Backup, now.Name) && was.Earlier.Records > threshold:
 		return was.Earlier, true
 	case deleted && was.records() > threshold:
 		return &Earlier{m.ID, was.records()}, true

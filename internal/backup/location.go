@@ -225,6 +225,7 @@ const (
 	Complete    = "complete"
 	Incomplete  = "incomplete" // still running, or interrupted
 	Partial     = "partial"    // finished without some partitions
+	Trimmed     = "trimmed"    // a prune has kept only some topics
 	Corrupt     = "corrupt"
 	Unsupported = "unsupported" // written in a later format
 )
@@ -257,6 +258,10 @@ func (m *Manifest) summary() Summary {
 		s.State = Partial
 	}
 	for _, t := range m.Topics {
+		if t.Trimmed {
+			s.State = Trimmed
+			continue
+		}
 		s.Topics, s.Partitions = append(s.Topics, t.Name), s.Partitions+len(t.Partitions)
 		s.Missing = append(s.Missing, t.gaps()...)
 		for _, p := range t.Partitions {

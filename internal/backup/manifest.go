@@ -55,6 +55,7 @@ type Topic struct {
 	Configs           map[string]string `json:"configs"`   // the overrides
 	Inherited         map[string]string `json:"inherited"` // the broker defaults that applied, for pinnedConfigs
 	Partitions        []Partition       `json:"partitions"`
+	Trimmed           bool              `json:"trimmed,omitzero"` // a prune has removed its records and offsets
 }
 
 // Partition holds the committed records with source offsets in [Start, End).

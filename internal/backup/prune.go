@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"tidemark/internal/objstore"
 )
 
 // Prune is a validated deletion of backups. Nothing has been changed yet.
@@ -17,6 +19,8 @@ type Prune struct {
 	Backups []PrunedBackup `json:"backups"` // oldest first
 	Files   int            `json:"files"`   // chunks that no kept backup uses
 	Bytes   int64          `json:"bytes"`
+	// Warnings are set by Apply if it frees less than Bytes.
+	Warnings []string `json:"warnings,omitempty"`
 
 	location Location
 	seen     map[entry]bool
@@ -31,19 +35,28 @@ type PrunedBackup struct {
 	Delete  bool   `json:"delete"`
 	Reason  string `json:"reason,omitempty"` // why it is kept
 	Corrupt bool   `json:"corrupt,omitempty"`
+	// TrimTo lists the topics that remain, if the prune removes the backup's other topics.
+	TrimTo []string `json:"trimTo,omitempty"`
 }
+
+func (b PrunedBackup) shrinks() bool { return b.Delete || len(b.TrimTo) > 0 }
 
 var chunkFile = regexp.MustCompile(`^` + chunkDir + `(` + idPattern + `)/\d+\.chunk(\` + corruptSuffix + `)?$`)
 
 // PlanPrune decides which backups and chunks to delete. It fails if a manifest is unreadable, because its chunks are unknown.
 func (l Location) PlanPrune(ctx context.Context, r Retention, load Load, now time.Time) (*Prune, error) {
 	// Reading the last copies can only keep more, so it is needed only if something would be deleted.
-	p, err := l.planPrune(ctx, &keeper{Retention: r, location: l, load: load, now: now})
-	if err != nil || !slices.ContainsFunc(p.Backups, func(b PrunedBackup) bool { return b.Delete }) {
+	p, err := l.PreviewPrune(ctx, r, load, now)
+	if err != nil || !slices.ContainsFunc(p.Backups, PrunedBackup.shrinks) {
 		return p, err
 	}
 	load.Meter.begin("verifying the last copies", 0)
 	return l.planPrune(ctx, &keeper{Retention: r, location: l, load: load, now: now, read: true})
+}
+
+// PreviewPrune is PlanPrune for a dry run. It reads no chunk, so its result must not be applied.
+func (l Location) PreviewPrune(ctx context.Context, r Retention, load Load, now time.Time) (*Prune, error) {
+	return l.planPrune(ctx, &keeper{Retention: r, location: l, load: load, now: now})
 }
 
 func (l Location) planPrune(ctx context.Context, k *keeper) (*Prune, error) {
@@ -53,20 +66,21 @@ func (l Location) planPrune(ctx context.Context, k *keeper) (*Prune, error) {
 		return nil, err
 	}
 	k.inventory, k.complete, k.partial, k.copied = inv, map[string]int{}, map[string]int{}, map[origin]bool{}
-	k.pointedTo, k.settledTopics, k.corrupt = map[string]string{}, map[string]bool{}, map[string]bool{}
+	k.pointedTo, k.settledTopics, k.corrupt = map[topicCopy]string{}, map[string]bool{}, map[string]bool{}
+	k.live, k.seenTopics = map[origin]bool{}, map[string]bool{}
 	p := &Prune{location: l, seen: map[entry]bool{}, unused: maps.Clone(inv)}
-	deleted, running := map[string]bool{}, map[string]bool{}
+	pruned, running := map[string]bool{}, map[string]bool{}
 	err = p.visitUnseen(ctx, func(m *Manifest) error {
 		last := written[m.ID]
 		if last.Before(m.Started) {
 			last = m.Started
 		}
-		why, err := p.reasonToKeep(ctx, k, m, last)
-		if why != "" {
+		b, err := p.decide(ctx, k, m, last)
+		if !b.Delete {
 			p.keepChunks(m)
 		}
-		deleted[m.ID], running[m.ID] = why == "", why != "" && !m.finished()
-		p.Backups = append(p.Backups, PrunedBackup{m.ID, m.summary().State, why == "", why, k.corrupt[m.ID]})
+		pruned[m.ID], running[m.ID] = b.Delete || m.trimmed(), !b.Delete && !m.finished()
+		p.Backups = append(p.Backups, b)
 		return err
 	})
 	if err != nil {
@@ -81,30 +95,42 @@ func (l Location) planPrune(ctx context.Context, k *keeper) (*Prune, error) {
 		}
 	}
 	slices.Reverse(p.Backups)
-	for key, size := range p.unused {
+	for key := range p.unused {
 		run := chunkFile.FindStringSubmatch(key)[1]
-		if running[run] || !deleted[run] && k.recent(written[run]) {
+		if running[run] || !pruned[run] && k.recent(written[run]) {
 			delete(p.unused, key)
-			continue
 		}
-		p.Files, p.Bytes = p.Files+1, p.Bytes+size
 	}
+	p.countUnused()
 	return p, nil
 }
 
-func (p *Prune) reasonToKeep(ctx context.Context, k *keeper, m *Manifest, written time.Time) (why string, err error) {
+// decide keeps, trims or deletes a backup. It trims m in memory.
+func (p *Prune) decide(ctx context.Context, k *keeper, m *Manifest, written time.Time) (b PrunedBackup, err error) {
+	var keepWhole string
+	var last lastCopies
 	if m.finished() {
-		why, err = k.asLastCopy(ctx, m)
-		why = cmp.Or(k.byPolicy(m), why)
+		keepWhole = k.byPolicy(m)
+		last, err = k.findLastCopies(ctx, m)
 	} else if k.recent(written) || k.newest.IsZero() {
-		why = "it may still be running"
+		keepWhole = "it may still be running"
+	}
+	// A run that has just completed may still delete its checkpoint, which is where a trimmed backup is stored.
+	if last.live || k.recent(m.Started) {
+		keepWhole = cmp.Or(keepWhole, last.reason)
 	}
 	for _, c := range k.continuable(m, written) {
 		if _, onlyHere := p.unused[c.Key]; onlyHere {
-			why = cmp.Or(why, "a running backup may continue it")
+			keepWhole = cmp.Or(keepWhole, "a running backup may continue it")
 		}
 	}
-	return why, err
+	b = PrunedBackup{ID: m.ID, State: m.summary().State, Reason: cmp.Or(keepWhole, last.reason), Corrupt: k.corrupt[m.ID]}
+	b.Delete = b.Reason == ""
+	topics := slices.Sorted(maps.Keys(last.topics))
+	if !b.Delete && keepWhole == "" && m.trimTo(topics) {
+		b.TrimTo = topics
+	}
+	return b, err
 }
 
 // listFiles returns the chunks, and when each run last wrote a file. Other files in the location are never touched.
@@ -168,10 +194,14 @@ func (p *Prune) keepChunks(m *Manifest) {
 	}
 }
 
-// Apply deletes the backups, and then the chunks (invariant 9). After an interruption, a new plan finishes the work.
+// Apply trims and deletes the backups, and then the chunks (invariant 9). After an interruption, a new plan finishes the work.
 func (p *Prune) Apply(ctx context.Context) error {
 	if err := p.apply(ctx); err != nil {
 		return fmt.Errorf("the prune is incomplete; run the command again to finish: %w", err)
+	}
+	if objstore.KeepsVersions(p.location.Store) {
+		p.Warnings = append(p.Warnings, "the bucket is versioned, so the deletions freed no space; "+
+			"add a lifecycle rule that expires noncurrent versions")
 	}
 	return nil
 }
@@ -188,6 +218,9 @@ func (p *Prune) apply(ctx context.Context) error {
 		if err := l.put(ctx, key+corruptSuffix, nil); err != nil {
 			return err
 		}
+	}
+	if err := p.trimBackups(ctx); err != nil {
+		return err
 	}
 	for _, b := range p.Backups {
 		if !b.Delete {
@@ -210,7 +243,34 @@ func (p *Prune) apply(ctx context.Context) error {
 			return err
 		}
 	}
+	p.countUnused()
 	return each(ctx, l, requests, slices.Sorted(maps.Keys(p.unused)), remove)
+}
+
+func (p *Prune) trimBackups(ctx context.Context) error {
+	for i := range p.Backups {
+		b := &p.Backups[i]
+		if len(b.TrimTo) == 0 {
+			continue
+		}
+		e := entry{b.ID, b.State == Complete}
+		delete(p.seen, e) // the chunks that stay are those of the file that is stored afterwards
+		switch err := p.location.trim(ctx, e, b.TrimTo); {
+		case objstore.ClassOf(err) == objstore.Permissions: // deleting backups needs no permission to write
+			b.TrimTo = nil
+			p.Warnings = append(p.Warnings, fmt.Sprintf("cannot trim backup %s, so it keeps all of its files: %v", b.ID, err))
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *Prune) countUnused() {
+	p.Files, p.Bytes = len(p.unused), 0
+	for _, size := range p.unused {
+		p.Bytes += size
+	}
 }
 
 // checkKept fails if a backup on which the plan relies is gone, as after a prune with another policy.

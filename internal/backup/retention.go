@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -14,7 +16,9 @@ type Retention struct {
 	// Within counts back from the newest backup, so that a wrong clock or a stopped schedule expires nothing.
 	Within time.Duration
 	// Grace is the longest time for which a running backup writes nothing.
-	Grace            time.Duration
+	Grace time.Duration
+	// LastCopiesWithin limits the age of the last copies of deleted or emptied partitions, like Within. 0 is no limit.
+	LastCopiesWithin time.Duration
 	DeleteLastCopies bool
 }
 
@@ -31,17 +35,29 @@ type keeper struct {
 	read      bool // false trusts every chunk that is present
 
 	newest    time.Time
-	complete  map[string]int    // by scope
-	partial   map[string]int    // by scope
-	copied    map[origin]bool   // partitions with an intact copy that is kept
-	pointedTo map[string]string // backups that are the Earlier of a partition's last copy
-	corrupt   map[string]bool   // backups with a last copy that is not intact
-	verified  sync.Map          // by chunk key: whether it is intact
+	complete  map[string]int       // by scope
+	partial   map[string]int       // by scope
+	copied    map[origin]bool      // partitions with an intact copy that is kept
+	pointedTo map[topicCopy]string // the Earlier of each partition's last copy, with the reason to keep it
+	corrupt   map[string]bool      // backups with a last copy that is not intact
+	verified  sync.Map             // by chunk key: whether it is intact
+
+	// The newest backup that covers a topic's name decides which partitions are live: neither deleted nor empty.
+	live        map[origin]bool
+	seenTopics  map[string]bool
+	seenCluster bool
 
 	// A run continues each topic from the newest backup that it finds, and is invisible until its first checkpoint.
 	// Runs that started within Grace cannot go back past these.
 	settledTopics  map[string]bool
 	settledCluster bool
+}
+
+// topicCopy is a topic in one backup.
+type topicCopy struct{ backup, topic string }
+
+func (k *keeper) age(m *Manifest) time.Duration {
+	return min(k.newest.Sub(m.Started), k.now.Sub(m.Started))
 }
 
 // byPolicy returns which of the operator's rules keeps a finished backup, or "". Only backups that cover as much
@@ -51,7 +67,7 @@ func (k *keeper) byPolicy(m *Manifest) string {
 	scope := everything
 	switch {
 	case !m.wholeCluster():
-		scope = fmt.Sprint(m.summary().Topics, m.skipped())
+		scope = fmt.Sprint(slices.Sorted(maps.Keys(m.topicsByName())), m.skipped())
 	case m.skipped() != Skip{}:
 		scope = fmt.Sprint(m.skipped())
 	}
@@ -68,45 +84,74 @@ func (k *keeper) byPolicy(m *Manifest) string {
 	if k.newest.IsZero() {
 		k.newest = m.Started
 	}
-	switch age := min(k.newest.Sub(m.Started), k.now.Sub(m.Started)); {
+	switch {
 	case newer == 0:
 		return "the newest of its scope"
 	case newer < k.Last:
 		return "--keep-last"
-	case k.Within > 0 && age <= k.Within:
+	case k.Within > 0 && k.age(m) <= k.Within:
 		return "--keep-within"
 	}
 	return ""
 }
 
-// asLastCopy returns a partition of which m has the last records, or "". It reads those copies, because a corrupt one
+func (k *keeper) findLive(m *Manifest) {
+	for _, t := range m.Topics {
+		if k.seenCluster || k.seenTopics[t.Name] {
+			continue
+		}
+		k.seenTopics[t.Name] = true
+		for i, p := range t.Partitions {
+			k.live[origin{t.ID, int32(i)}] = p.failed() || p.records() > 0
+		}
+	}
+	k.seenCluster = k.seenCluster || m.wholeCluster()
+}
+
+// lastCopies is what only one backup can restore.
+type lastCopies struct {
+	reason string // names one of the partitions; empty if there is none
+	topics map[string]bool
+	// live means that the newer copies of a live partition are missing or corrupt. A restore of the cluster then
+	// needs the whole backup.
+	live bool
+}
+
+// findLastCopies returns the partitions of which m has the last records. It reads those copies, because a corrupt one
 // must not displace an intact one.
-func (k *keeper) asLastCopy(ctx context.Context, m *Manifest) (why string, err error) {
+func (k *keeper) findLastCopies(ctx context.Context, m *Manifest) (lastCopies, error) {
+	last := lastCopies{topics: map[string]bool{}}
 	if k.DeleteLastCopies {
-		return "", nil
+		return last, nil
 	}
 	type job struct {
 		origin
 		chunks []Chunk
 	}
 	var jobs []job
-	why = k.pointedTo[m.ID]
+	k.findLive(m)
+	expired := k.LastCopiesWithin > 0 && k.age(m) > k.LastCopiesWithin
 	for _, t := range m.Topics {
+		if reason := k.pointedTo[topicCopy{m.ID, t.Name}]; reason != "" && !expired && !t.Trimmed {
+			last.reason, last.topics[t.Name] = reason, true
+		}
 		for i, p := range t.Partitions {
 			o := origin{t.ID, int32(i)}
-			if k.copied[o] || p.failed() {
+			if k.copied[o] || p.failed() || expired && !k.live[o] {
 				continue
 			}
 			if p.Earlier != nil {
-				k.pointedTo[p.Earlier.Backup] = fmt.Sprintf("the last copy of %s-%d before it was emptied", t.Name, i)
+				k.pointedTo[topicCopy{p.Earlier.Backup, t.Name}] = fmt.Sprintf("the last copy of %s-%d before it was emptied", t.Name, i)
 			}
 			if p.records() > 0 {
-				why, jobs = fmt.Sprintf("the last copy of %s-%d", t.Name, i), append(jobs, job{o, p.Chunks})
+				last.reason, last.topics[t.Name] = fmt.Sprintf("the last copy of %s-%d", t.Name, i), true
+				last.live = last.live || k.live[o]
+				jobs = append(jobs, job{o, p.Chunks})
 			}
 		}
 	}
 	var mu sync.Mutex
-	return why, each(ctx, k.location, k.load, jobs, func(ctx context.Context, r *reader, j job) error {
+	return last, each(ctx, k.location, k.load, jobs, func(ctx context.Context, r *reader, j job) error {
 		intact, err := k.intact(ctx, r, j.origin, j.chunks)
 		mu.Lock()
 		defer mu.Unlock()

@@ -54,6 +54,9 @@ func (l Location) Select(ctx context.Context, id string, o RestoreOptions) (*Man
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := head.checkTrimmed(o.Topics); err != nil {
+		return nil, nil, err
+	}
 	// Renaming exactly the topics of a backup asks for a copy of those, beside a cluster that still has the others.
 	renamesHead := len(o.Topics) == 0 && len(o.Rename) == len(head.Topics) &&
 		!slices.ContainsFunc(head.Topics, func(t Topic) bool { return o.Rename[t.Name] == "" })
@@ -190,7 +193,7 @@ func (s *selection) reportOmitted(m *Manifest) error {
 	have := s.m.topicsByName()
 	var names []string
 	for _, t := range m.Topics {
-		if have[t.Name] == nil && s.wants(t.Name) && !s.omitted[t.Name] {
+		if have[t.Name] == nil && s.wants(t.Name) && !s.omitted[t.Name] && !t.Trimmed {
 			names, s.omitted[t.Name] = append(names, t.Name), true
 		}
 	}

@@ -191,7 +191,8 @@ func newVerify(env command.Env) *cobra.Command {
 	var limits loadFlags
 	c := &cobra.Command{Use: "verify LOCATION", Short: "Verify the checksums and records of a backup", Args: locationArg,
 		Long: "Read every record of a backup and verify its checksums. This needs no cluster.\n" +
-			"The exit code is 0 only if the backup is complete and intact.\n\n" + objstore.LocationHelp,
+			"The exit code is 0 only if the backup is intact and lacks no partition of its\n" +
+			"topics.\n\n" + objstore.LocationHelp,
 		Example: "  tidemark backup verify ./backups"}
 	output.Flag(c, &format)
 	addBackupID(c, &id, "the latest complete one")
@@ -226,13 +227,15 @@ func printVerified(env command.Env, format string, s backup.Summary) (err error)
 		err = output.JSON(env.Out, s)
 	case s.State == backup.Complete:
 		_, err = fmt.Fprintf(env.Out, "Backup %s is intact: %s.\n", s.ID, contents(s))
+	case s.State == backup.Trimmed:
+		_, err = fmt.Fprintf(env.Out, "Backup %s was trimmed by a prune. The rest is intact: %s.\n", s.ID, contents(s))
 	default:
 		for _, problem := range s.Problems {
 			fmt.Fprintln(env.Out, legible.Line(problem))
 		}
 	}
-	if s.State == backup.Partial {
-		return reportGaps(env, s.Missing, "the rest is intact")
+	if s.State == backup.Partial || s.State == backup.Trimmed {
+		return errors.Join(err, reportGaps(env, s.Missing, "the rest is intact"))
 	}
 	if s.State != backup.Complete {
 		return fmt.Errorf("backup %s is corrupt; run tidemark backup create to copy the affected partitions again", s.ID)

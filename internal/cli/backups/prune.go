@@ -26,8 +26,10 @@ func newPrune(env command.Env) *cobra.Command {
 	c := &cobra.Command{Use: "prune LOCATION", Short: "Delete old backups", Args: locationArg,
 		Long: "Delete the backups that no --keep flag selects, and the files that only they\n" +
 			"use. The last intact, non-empty copy of each partition is read and kept, even\n" +
-			"if its topic was deleted. This needs no cluster, and is safe while backups run.\n" +
-			"If it is interrupted, run it again.\n\n" + objstore.LocationHelp,
+			"if its topic was deleted. A backup that stays only for such copies is trimmed to\n" +
+			"their topics. A dry run reads no records. This needs no cluster, and is safe\n" +
+			"while backups run. If it is interrupted, run it again. In a versioned bucket,\n" +
+			"deletions free no space until the noncurrent versions expire.\n\n" + objstore.LocationHelp,
 		Example: "  tidemark backup prune ./backups --keep-last 7 --keep-within 30d --dry-run"}
 	output.Flag(c, &format)
 	confirm.Add(c)
@@ -36,6 +38,9 @@ func newPrune(env command.Env) *cobra.Command {
 	c.Flags().Var((*flags.Duration)(&keep.Within), "keep-within", "keep the backups of this period before the newest one, such as 30d")
 	c.Flags().Var((*flags.Duration)(&keep.Grace), "grace", "longest pause of a running backup; use 0s only if none runs")
 	c.Flags().BoolVar(&keep.DeleteLastCopies, "delete-last-copies", false, "also delete the last copies of deleted or emptied partitions")
+	c.Flags().Var((*flags.Duration)(&keep.LastCopiesWithin), "keep-last-copies-within",
+		"age limit for the last copies of deleted or emptied partitions, such as 90d (default: none)")
+	c.MarkFlagsMutuallyExclusive("delete-last-copies", "keep-last-copies-within")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		load, err := limits.load()
 		switch {
@@ -43,15 +48,21 @@ func newPrune(env command.Env) *cobra.Command {
 			return err
 		case keep.Last < 0 || keep.Within < 0 || keep.Grace < 0:
 			return command.Usagef("--keep-last, --keep-within and --grace cannot be negative")
+		case c.Flags().Changed("keep-last-copies-within") && keep.LastCopiesWithin <= 0:
+			return command.Usagef("--keep-last-copies-within must be positive; to keep no last copies, use --delete-last-copies")
 		case keep.Last == 0 && keep.Within == 0:
 			return command.Usagef("select the backups to keep, such as --keep-last 7 or --keep-within 30d")
 		}
 		ctx, cancel := command.StopOnSignal(c.Context(), env)
 		defer cancel()
 		return withLocation(args[0], func(l backup.Location) error {
+			plan := l.PlanPrune
+			if confirm.DryRun {
+				plan = l.PreviewPrune
+			}
 			var p *backup.Prune
 			err := withProgress(ctx, env, load.Meter, func() (err error) {
-				p, err = l.PlanPrune(ctx, keep, load, time.Now())
+				p, err = plan(ctx, keep, load, time.Now())
 				return err
 			})
 			if err != nil {
@@ -62,7 +73,17 @@ func newPrune(env command.Env) *cobra.Command {
 					env.Warnf("backup %s is corrupt, so earlier copies are kept; run tidemark backup verify LOCATION --backup %[1]s", b.ID)
 				}
 			}
-			return confirm.Run(ctx, env, format, pruneChange(p, func() error { return p.Apply(ctx) }))
+			err = confirm.Run(ctx, env, format, pruneChange(p, func() error { return p.Apply(ctx) }))
+			warn(env, p.Warnings)
+			if err != nil || confirm.DryRun || format == "json" {
+				return err
+			}
+			done := "Nothing to delete."
+			if what, some := describeDeletions(p); some { // Apply has updated the plan
+				done = "Deleted " + what + "."
+			}
+			_, err = fmt.Fprintln(env.Out, done)
+			return err
 		})
 	}
 	return c
@@ -70,17 +91,17 @@ func newPrune(env command.Env) *cobra.Command {
 
 func pruneChange(p *backup.Prune, apply func() error) change.Plan {
 	var rows [][]string
-	deleted := 0
 	for _, b := range p.Backups {
 		action := "keep"
 		if b.Delete {
 			action = "delete"
-			deleted++
+		} else if len(b.TrimTo) > 0 {
+			action = "trim"
 		}
 		rows = append(rows, output.Cells(b.ID, b.State, action, output.OrDash(b.Reason)))
 	}
-	what := fmt.Sprintf("%s and %s (%s)", output.Count(deleted, "backup"), output.Count(p.Files, "unused file"), explain.Size(p.Bytes))
-	c := change.Plan{JSON: p, Apply: apply, Question: "Delete " + what + "?", Done: "Deleted " + what + ".",
+	what, some := describeDeletions(p)
+	c := change.Plan{JSON: p, Apply: apply, Question: "Delete " + what + "?",
 		Print: func(w io.Writer) error {
 			if err := output.Table(w, []string{"BACKUP", "STATE", "ACTION", "REASON"}, rows); err != nil {
 				return err
@@ -88,8 +109,24 @@ func pruneChange(p *backup.Prune, apply func() error) change.Plan {
 			_, err := fmt.Fprintf(w, "\nTo delete: %s\n", what)
 			return err
 		}}
-	if deleted+p.Files == 0 {
-		c.Question, c.Done = "", "Nothing to delete."
+	if !some {
+		c.Question = ""
 	}
 	return c
+}
+
+func describeDeletions(p *backup.Prune) (what string, some bool) {
+	deleted, trimmed := 0, 0
+	for _, b := range p.Backups {
+		if b.Delete {
+			deleted++
+		} else if len(b.TrimTo) > 0 {
+			trimmed++
+		}
+	}
+	what = fmt.Sprintf("%s and %s (%s)", output.Count(deleted, "backup"), output.Count(p.Files, "unused file"), explain.Size(p.Bytes))
+	if trimmed > 0 {
+		what += ", trimming " + output.Count(trimmed, "backup")
+	}
+	return what, deleted+trimmed+p.Files > 0
 }

@@ -1,0 +1,82 @@
+package backup
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"tidemark/test/cluster"
+	"tidemark/test/s3server"
+)
+
+// Release 0.5 writes the backups, and uses the location again after this release has trimmed one.
+func TestTrimmedBackupAndRelease05(t *testing.T) {
+	s, _ := startSite(t)
+	previous, dir := cluster.BuildRelease(t, "def1c0cd"), t.TempDir()
+	s.create("live", "deleted", "emptied")
+	s.write(0, 5, 0, "live", "deleted", "emptied")
+	s.commit("job", "deleted", 3)
+	s.expectOf(previous, 0, "", "backup create", dir)
+	s.run("topics", "delete", "deleted")
+	s.run("topics", "alter", "emptied", "--delete-records-before", "latest", "--yes")
+	s.write(5, 8, 0, "live")
+	s.expectOf(previous, 0, "", "backup create", dir, "--full")
+	id := list(t, dir)[0].ID
+
+	const policy = "--keep-last 1 --grace 0s --yes"
+	s.expect(0, "Deleted 0 backups and 1 unused file.*trimming 1 backup", "backup prune", dir, policy)
+	s.expect(0, id+" +trimmed", "backup list", dir)
+	s.expect(0, "rest is intact: 2 topics, 10 records", "backup verify", dir, "--backup", id)
+	s.expect(1, "remaining topics: deleted, emptied", "backup restore", dir, "--yes --backup", id)
+
+	before := s.files(dir)
+	s.expectOf(previous, 0, id+" +partial", "backup list", dir)
+	s.expectOf(previous, 1, "is partial", "backup verify", dir, "--backup", id)
+	s.expectOf(previous, 1, "live-0: removed by", "backup restore", dir, "--yes --rename deleted=x,emptied=y --backup", id)
+	s.expectOf(previous, 0, "Nothing to delete", "backup prune", dir, policy)
+	if !maps.Equal(before, s.files(dir)) {
+		t.Error("release 0.5 has changed the location")
+	}
+	for i, program := range []string{previous, cluster.Binary(t)} {
+		for _, topic := range []string{"deleted", "emptied"} {
+			s.expectOf(program, 0, "", "backup restore", dir, fmt.Sprintf("--yes --topic %s --rename %[1]s=%[1]s%d --backup", topic, i), id)
+			s.wantValues(fmt.Sprint(topic, i), 5)
+		}
+		s.wantOffset("job", fmt.Sprint("deleted", i), 3)
+		s.expectOf(program, 0, "", "backup restore", dir, fmt.Sprintf("--yes --rename live=live%d,emptied=empty%[1]d", i))
+		s.wantValues(fmt.Sprint("live", i), 8)
+	}
+	s.expectOf(previous, 0, "reused", "backup create", dir)
+	s.expectOf(previous, 0, "Deleted 1 backup and 0", "backup prune", dir, policy)
+	s.expect(2, "must be positive", "backup prune", dir, policy, "--keep-last-copies-within 0s")
+	s.expect(0, "Nothing to delete", "backup prune", dir, policy, "--keep-last-copies-within 1d")
+	s.expect(0, "Deleted 1 backup and 2", "backup prune", dir, policy, "--keep-last-copies-within 1ms")
+}
+
+func TestPruneInAVersionedBucket(t *testing.T) {
+	s, _ := startSite(t)
+	server := startS3(t)
+	s.create("a")
+	s.write(0, 1, 0, "a")
+	for range 2 {
+		s.expect(0, "", "backup create", s3Location, "--full")
+	}
+	var downloads atomic.Int32
+	server.Inject(func(req *http.Request) s3server.Fault {
+		if req.Method == http.MethodGet && strings.HasSuffix(req.URL.Path, ".chunk") {
+			downloads.Add(1)
+		}
+		return s3server.Fault{Header: http.Header{"X-Amz-Delete-Marker": {fmt.Sprint(req.Method == http.MethodDelete)}}}
+	})
+	s.expect(0, "To delete: 1 backup", "backup prune", s3Location, "--keep-last 1 --grace 0s --dry-run")
+	if downloads.Load() > 0 {
+		t.Error("the dry run has downloaded records")
+	}
+	s.expect(0, "versioned, so the deletions freed no space", "backup prune", s3Location, "--keep-last 1 --grace 0s --yes")
+	if downloads.Load() == 0 {
+		t.Error("the prune has not verified the last copy")
+	}
+}
