@@ -92,7 +92,8 @@ func tierCode(f report.TierFault) Code { // flat switch
 		return CodeTierConflict
 	case f.Cause == "ownership" || f.Cause == "agreement":
 		return CodeTierForeign
-	case f.Cause == "not-found" || f.Cause == "corrupt" || f.Cause == "hole":
+	case f.Cause == "not-found" || f.Cause == "corrupt" || f.Cause == "hole",
+		f.Cause == "archived" && f.Operation == report.TierCheck && f.Topic != "":
 		return CodeTierObjectLost
 	case f.Operation == report.TierMetadata || f.Cause == "metadata" && f.Operation != report.TierUpload:
 		return CodeTierMetadata

@@ -216,7 +216,7 @@ func (d *Dir) walk(ctx context.Context, dir, prefix string, yield func(Object, e
 		case err != nil:
 			yield(Object{}, err)
 			return false
-		case !yield(Object{key, info.Size(), info.ModTime()}, nil):
+		case !yield(Object{Key: key, Size: info.Size(), Modified: info.ModTime()}, nil):
 			return false
 		}
 	}

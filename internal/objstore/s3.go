@@ -52,9 +52,11 @@ func (c S3Config) Validate() error {
 	return err
 }
 
+func isArchiveClass(class string) bool { return class == "GLACIER" || class == "DEEP_ARCHIVE" }
+
 // CheckStorageClass rejects the archive classes. A store with one still opens, but accepts no writes.
 func (c S3Config) CheckStorageClass() error {
-	if class := strings.ToUpper(c.StorageClass); class == "GLACIER" || class == "DEEP_ARCHIVE" {
+	if class := strings.ToUpper(c.StorageClass); isArchiveClass(class) {
 		return fmt.Errorf("objects in the storage class %s cannot be read until they are restored; use one that allows immediate "+
 			"reads, such as STANDARD_IA or GLACIER_IR", class)
 	}
@@ -253,7 +255,7 @@ func (s *S3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 		defer w.stop()
 		for o := range s.core.ListObjectsIter(w.ctx, s.cfg.Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 			w.pause()
-			if !yield(Object{o.Key, o.Size, o.LastModified}, s.fail(w, "list", prefix, o.Err)) || o.Err != nil {
+			if !yield(Object{o.Key, o.Size, o.LastModified, isArchiveClass(o.StorageClass)}, s.fail(w, "list", prefix, o.Err)) || o.Err != nil {
 				return
 			}
 			w.progress()

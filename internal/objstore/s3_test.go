@@ -143,3 +143,19 @@ func TestArchiveClassesAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestListingShowsArchivedObjects(t *testing.T) {
+	for class, want := range map[string]bool{"STANDARD": false, "GLACIER_IR": false, "GLACIER": true, "DEEP_ARCHIVE": true} {
+		s := scripted(t, "http://127.0.0.1:1", func(_ *http.Request, w *httptest.ResponseRecorder) {
+			_, _ = w.Write([]byte("<ListBucketResult><Contents><Key>k</Key><StorageClass>" + class +
+				"</StorageClass></Contents></ListBucketResult>"))
+		})
+		var last Object
+		for last = range s.List(t.Context(), "") {
+			break
+		}
+		if last.Key != "k" || last.Archived != want {
+			t.Errorf("%s: %+v", class, last)
+		}
+	}
+}

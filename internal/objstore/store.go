@@ -39,6 +39,7 @@ type Object struct {
 	Key      string
 	Size     int64
 	Modified time.Time
+	Archived bool // its storage class allows no immediate reads
 }
 
 // Body is the content of an object. Put may read it more than once.

@@ -45,7 +45,7 @@ func (a *Admin) MissingSegments(ctx context.Context, b layout.Bucket, selected T
 	}
 	missing := map[model.UUID]bool{}
 	for _, segments := range expected {
-		ids, err := b.Missing(ctx, segments, nil)
+		ids, err := b.Missing(ctx, segments)
 		if err != nil {
 			return nil, err
 		}

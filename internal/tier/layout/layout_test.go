@@ -152,6 +152,33 @@ func TestSegmentsOfThePlugIn(t *testing.T) {
 	}
 }
 
+func TestAuditTellsCompressedFromShortened(t *testing.T) {
+	store, ctx := objstore.NewMem(), t.Context()
+	b := Bucket{store, "pre/"}
+	manifest, object := compressed()
+	must(0, store.Put(ctx, name+ManifestSuffix, objstore.Bytes([]byte(manifest))))
+	m := must(b.Manifest(ctx, name))
+	_, indexBytes := m.StoredBytes()
+	must(0, store.Put(ctx, name+IndexesSuffix, objstore.Bytes(make([]byte, indexBytes))))
+	m.Segment.Size = 10 * int32(len(object)) // the sample itself is too small to shrink
+	reads := 0
+	store.Inject(func(r objstore.Request) objstore.Fault {
+		if r.Op == "read" {
+			reads++
+		}
+		return objstore.Fault{}
+	})
+	var a Audit
+	for removed, want := range []objstore.Class{"", objstore.Corrupt} {
+		must(0, store.Put(ctx, name+LogSuffix, objstore.Bytes(object[removed:])))
+		a.Begin(b, func() {})
+		got := must(a.Unreadable(ctx, map[tier.Partition][]tier.Segment{m.Partition: {m.Segment}}))
+		if got[m.Segment.ID] != want || reads != 1 {
+			t.Errorf("without %d bytes: %v after %d reads", removed, got, reads)
+		}
+	}
+}
+
 func TestCustomMetadataNamesTheObjects(t *testing.T) {
 	s, _ := sample()
 	own := "x-" + s.ID.String()

@@ -50,9 +50,10 @@ func (m *Manager) auditStore() error {
 	}
 	// The task does not return the failure of a listing, because it would then repeat every listing after a short backoff.
 	m.auditDebt = -auditSegments
+	m.listings.Begin(m.cfg.Bucket, pace)
 	var failed error
 	for _, replicas := range topics {
-		failed = cmp.Or(failed, m.auditTopic(replicas, pace))
+		failed = cmp.Or(failed, m.auditTopic(replicas))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -64,13 +65,17 @@ func (m *Manager) auditStore() error {
 	return nil
 }
 
-func (m *Manager) auditTopic(replicas []*replica, pace func()) error {
+func (m *Manager) auditTopic(replicas []*replica) error {
 	expected := map[tier.Partition][]tier.Segment{}
 	for _, r := range replicas {
 		r.shard().view(r.id, func(x *tier.Index) { expected[r.id] = x.Finished() })
 		m.auditDebt += len(expected[r.id])
 	}
-	missing, err := m.cfg.Bucket.Missing(m.ctx, expected, pace)
+	classes, err := m.listings.Unreadable(m.ctx, expected)
+	missing := map[model.UUID]bool{}
+	for id := range classes {
+		missing[id] = true
+	}
 	if err == nil && len(missing) > 0 { // a mount may have gone during the listing
 		err = m.checkOwner(m.ctx, 0)
 	}
@@ -86,7 +91,7 @@ func (m *Manager) auditTopic(replicas []*replica, pace func()) error {
 			}
 		}
 		if len(missing)+len(r.mu.seen.missing) > 0 {
-			r.mu.seen.missing = missing
+			r.mu.seen.missing, r.mu.lostAs = missing, classes
 			r.confirm.hurryLocked()
 			m.kickLocked(&r.track)
 		}
@@ -100,7 +105,10 @@ func (r *replica) reportLost(lost []tier.Piece) {
 		r.update(func() { r.mu.lost = nil })
 		return
 	}
-	err := classified{objstore.NotFound, fmt.Errorf("the store lacks objects of %d segment(s) within offsets %d to %d, such as %s",
+	var class objstore.Class
+	r.update(func() { class = cmp.Or(r.mu.lostAs[lost[0].Segment.ID], objstore.NotFound) })
+	what := map[objstore.Class]string{objstore.NotFound: "lacks", objstore.Corrupt: "has shortened", objstore.Archived: "has archived"}[class]
+	err := classified{class, fmt.Errorf("the store %s objects of %d segment(s) within offsets %d to %d, such as %s", what,
 		len(lost), lost[0].From, lost[len(lost)-1].To-1, r.locate(lost[0].Segment))}
 	var f *Failure
 	r.update(func() {

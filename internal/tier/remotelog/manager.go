@@ -91,6 +91,7 @@ type Manager struct {
 	followers                       map[model.BrokerID]*follower // owned by the task follow
 	topicsLost                      int                          // likewise
 	auditDebt                       int                          // segments listed beyond auditSegments; owned by the task audit
+	listings                        layout.Audit                 // owned by the task audit
 
 	mu struct {
 		sync.Mutex

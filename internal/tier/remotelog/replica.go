@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
+	"tidemark/internal/objstore"
 	"tidemark/internal/partition"
 	"tidemark/internal/record"
 	"tidemark/internal/tier"
@@ -106,7 +107,8 @@ type replica struct {
 		readFailure           *Failure
 		lastReadFailure       *Failure // outlasts readFailure
 		seen                  evidence
-		lost                  *Failure // the store lacks offsets that the metadata promises
+		lost                  *Failure                      // the store lacks offsets that the metadata promises
+		lostAs                map[model.UUID]objstore.Class // why the last audit counted a segment as missing
 		failedAt              model.Offset
 	}
 }
