@@ -1,8 +1,10 @@
 package logdir
 
 import (
+	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"tidemark/internal/model"
@@ -55,5 +57,15 @@ func TestRetentionOfADeletedReplica(t *testing.T) {
 	r.retain()
 	if err := r.Dir().Err(); err != nil {
 		t.Errorf("the directory is offline: %v", err)
+	}
+}
+
+func TestRetentionOfAClosedLogIsNoWarning(t *testing.T) {
+	var log strings.Builder
+	r, _ := savedReplica(t, slog.New(slog.NewTextHandler(&log, nil)))
+	r.Dir().ds.Delete([]*Replica{r})
+	r.retain()
+	if strings.Contains(log.String(), "retention failed") {
+		t.Error(log.String())
 	}
 }

@@ -200,7 +200,8 @@ func (d *Dir) retain() {
 
 func (r *Replica) retain() {
 	cfg := &r.Dir().ds.cfg
-	if _, err := r.P.ApplyRetention(cfg.TrustedNow()); err != nil {
+	// The log is closed if the replica was deleted, moved or stopped meanwhile.
+	if _, err := r.P.ApplyRetention(cfg.TrustedNow()); err != nil && !errors.Is(err, commitlog.ErrClosed) {
 		cfg.Log.Warn("retention failed", "partition", r.P.TP().String(), "error", err)
 	}
 	perform(r.P)
