@@ -25,6 +25,7 @@ func render(t *testing.T, values string, flags ...string) (string, error) {
 
 func TestChartValues(t *testing.T) {
 	level.Long(t)
+	const https = "http: {tls: true}, tls: {secretName: s}"
 	const open = "allowUnauthenticated: true"
 	for _, tt := range []struct {
 		values, want string
@@ -51,6 +52,13 @@ func TestChartValues(t *testing.T) {
 		{`extraObjects: ["{kind: Extra, name: {{ .Release.Name }} }"]`, "kind: Extra, name: tidemark", false},
 		{"image: {pullSecrets: [a, {name: b}]}", "- name: a\n        - name: b\n", false},
 		{"{config: {advertised.listeners: x}, external: {type: NodePort, " + open + "}}", "use external.host", true},
+		{"http: {tls: true}", "requires tls.secretName", true},
+		{"{" + https + "}", "tidemark.http.security.protocol=SSL\n", false},
+		{"{" + https + "}", "{path: /readyz, port: http, scheme: HTTPS}", false},
+		{"{serviceMonitor: {enabled: true}, " + https + "}", "serverName: tidemark-0.tidemark-nodes.default.svc.cluster.local\n", false},
+		{"{config: {tidemark.http.ssl.client.auth: required}, " + https + "}", "would fail the probes", true},
+		{"{config: {tidemark.http.security.protocol: SSL}, tls: {secretName: s}}", "{path: /livez, port: http, scheme: HTTPS}", false},
+		{"tls: {secretName: s}", "{path: /readyz, port: http}", false},
 		{"hold: [0, 2]", `hold: "0 2"`, false},
 		{"hold: [3]", "no pod has the node ID 3", true},
 		{"image: {tag: custom}", `["/usr/bin/tidemark","can-stop","self",`, false},

@@ -106,6 +106,8 @@ sasl:
   superUsers: []
 
 http:
+  # Serves the admin API, metrics and web console over HTTPS, with the certificate in tls.secretName.
+  tls: false
   # Applies the Kafka listeners' authentication and ACLs to the admin API and metrics. If it is null,
   # an installation enables it and an upgrade keeps what the release had.
   authorization: null

@@ -42,6 +42,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if $enabled }}true{{ end }}
 {{- end }}
 
+{{/* "true" if the admin API uses HTTPS, or empty. The node's own setting in config works like http.tls. */}}
+{{- define "tidemark.https" -}}
+{{- if or .Values.http.tls (eq (get (.Values.config | default dict) "tidemark.http.security.protocol" | toString | upper) "SSL") }}true{{ end }}
+{{- end }}
+
 {{/* "true" if the ServiceMonitor needs credentials and the values name none. */}}
 {{- define "tidemark.generatesScraper" -}}
 {{- if and (include "tidemark.httpAuthorization" .) .Values.serviceMonitor.enabled (not .Values.http.secretName) }}true{{ end }}
@@ -183,6 +188,14 @@ resources: {{- toYaml .pool.resources | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- end }}
+{{- if include "tidemark.https" . }}
+{{- if not .Values.tls.secretName }}
+{{- fail "HTTPS for the admin API (http.tls) requires tls.secretName" }}
+{{- end }}
+{{- if eq (get (.Values.config | default dict) "tidemark.http.ssl.client.auth" | toString) "required" }}
+{{- fail "config: tidemark.http.ssl.client.auth=required would fail the probes, which have no certificate; use requested" }}
+{{- end }}
+{{- end }}
 {{- range .Values.extraEnv }}
 {{- if has .name (list "CLUSTER_ID" "POD_NAME" "POD_INDEX") }}
 {{- fail (printf "extraEnv: %s is managed by the chart; remove it" .name) }}
@@ -195,7 +208,7 @@ resources: {{- toYaml .pool.resources | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- end }}
-{{- range list "node.id" "broker.id" "process.roles" "listeners" "log.dirs" "controller.quorum.voters" "tidemark.http.listener" "tidemark.http.security.protocol" "tidemark.http.authorization.enable" "tidemark.include.optional" }}
+{{- range list "node.id" "broker.id" "process.roles" "listeners" "log.dirs" "controller.quorum.voters" "tidemark.http.listener" "tidemark.http.authorization.enable" "tidemark.include.optional" }}
 {{- if hasKey ($.Values.config | default dict) . }}
 {{- fail (printf "config: %s is managed by the chart; remove it" .) }}
 {{- end }}

@@ -3,6 +3,7 @@
 {{- $name := include "tidemark.name" . }}
 {{- $external := and .pool.brokers (include "tidemark.external" .) }}
 {{- $rack := and .pool.brokers .Values.rack.enabled }}
+{{- $scheme := and (include "tidemark.https" .) ", scheme: HTTPS" }}
 {{- $wait := int .Values.shutdown.waitSeconds }}
 {{- $locks := gt $wait 0 }}
 {{- $hold := "kubernetes hold $(POD_INDEX) --file /etc/tidemark/shared/hold" }}
@@ -111,17 +112,17 @@ spec:
       # /livez responds while logs are being recovered, so a long recovery is never interrupted.
       # A node that fails these two probes is hung, and is killed without the pod's long grace period.
       startupProbe:
-        httpGet: {path: /livez, port: http}
+        httpGet: {path: /livez, port: http{{ $scheme }}}
         periodSeconds: 2
         failureThreshold: 150
         terminationGracePeriodSeconds: 60
       livenessProbe:
-        httpGet: {path: /livez, port: http}
+        httpGet: {path: /livez, port: http{{ $scheme }}}
         timeoutSeconds: 5
         failureThreshold: 6
         terminationGracePeriodSeconds: 60
       readinessProbe:
-        httpGet: {path: /readyz, port: http}
+        httpGet: {path: /readyz, port: http{{ $scheme }}}
         periodSeconds: 5
         timeoutSeconds: 5
         # A rolling update with parallel pod management may ignore minReadySeconds. The limit is for the bootstrap service,

@@ -34,6 +34,10 @@ controller.listener.names=CONTROLLER
 controller.quorum.voters={{ join "," $voters }}
 {{ include "tidemark.replication" . }}
 tidemark.http.listener=:9644
+{{- if include "tidemark.https" . }}
+{{- $config = omit $config "tidemark.http.security.protocol" }}
+tidemark.http.security.protocol=SSL
+{{- end }}
 tidemark.http.allowed.hosts={{ concat $hosts .Values.http.allowedHosts | join "," }}
 {{- if .Values.http.secretName }}
 tidemark.http.users=${dir:/etc/tidemark/http:username}:${dir:/etc/tidemark/http:password}

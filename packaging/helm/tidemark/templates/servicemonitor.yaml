@@ -14,6 +14,13 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval | quote }}
+      {{- if include "tidemark.https" . }}
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: {{ quote .Values.tls.secretName }}, key: ca.crt}}
+        # Prometheus connects to IP addresses. All pods share one certificate, which covers this name.
+        serverName: {{ include "tidemark.name" . }}-0.{{ include "tidemark.domain" . }}
+      {{- end }}
       {{- with include "tidemark.scraperSecret" . }}
       basicAuth:
         username: {name: {{ quote . }}, key: username}
