@@ -64,7 +64,7 @@ func runServer(ctx context.Context, env command.Env, file string, f serverFlags)
 	if err != nil {
 		return err
 	}
-	for _, w := range slices.Concat(cfg.Warnings, cfg.RoleWarnings()) {
+	for _, w := range slices.Concat(cfg.Warnings, cfg.RoleWarnings(), cfg.RiskWarnings()) {
 		log.Warn(w)
 	}
 	if idle := cfg.Idle(); len(idle) > 0 {
