@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/auth"
 	"tidemark/internal/auth/jaas"
 	"tidemark/internal/auth/sasl"
 	"tidemark/internal/auth/transport"
@@ -18,6 +19,7 @@ type Client struct {
 	Protocol Protocol
 	TLS      transport.Settings // if Protocol requires it
 	Login    Credentials        // likewise
+	Warnings []string           // about librdkafka's TLS properties
 }
 
 // LoadClient parses client settings and returns an error if the requested security is not
@@ -30,6 +32,7 @@ func LoadClient(s Source) (*Client, error) {
 	if err := resolve(set, s.Environ); err != nil {
 		return nil, err
 	}
+	translateLibrdkafka(set)
 	c := &Client{ID: set["client.id"].Value, Rack: set["client.rack"].Value, Servers: set["bootstrap.servers"].Value,
 		Protocol: Plaintext}
 	if p, ok := set["security.protocol"]; ok {
@@ -59,6 +62,9 @@ func LoadClient(s Source) (*Client, error) {
 		return c, err
 	}
 	c.TLS, _, err = values{set: own}.of("", "").transport(c.Protocol, "")
+	if err == nil {
+		c.addLibrdkafkaStores(set)
+	}
 	return c, err
 }
 
@@ -95,6 +101,9 @@ func clientLogin(set map[string]Setting, file string, modulesOf *jaasFile) (out 
 	}
 	if m.Value == sasl.OAuthBearer {
 		return clientToken(set, file)
+	}
+	if user, password := set["sasl.username"].Value, set["sasl.password"].Value; text.Value == "" && user != "" && password != "" {
+		return Credentials{Mechanism: m.Value, User: user, Password: auth.NewSecret(password)}, nil
 	}
 	if text.Value == "" {
 		return out, fmt.Errorf("%s: no SASL credentials are configured: add\n  %s=%s required username=\"USER\" "+

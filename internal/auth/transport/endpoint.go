@@ -133,6 +133,11 @@ func (m *material) loadTruststore(s Settings, base *tls.Config) error {
 			return s.settingError(settingAtFault(err, "ssl.truststore.password", from), s.Truststore.located(err))
 		}
 		roots = x509.NewCertPool()
+		if s.SystemRoots {
+			if system, err := x509.SystemCertPool(); err == nil {
+				roots = system
+			}
+		}
 		for _, c := range m.trusted {
 			roots.AddCert(c)
 		}

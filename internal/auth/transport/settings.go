@@ -20,6 +20,7 @@ type Settings struct {
 	Rules                string      // ssl.principal.mapping.rules
 	AllowDN, AllowSAN    bool        // ssl.allow.dn.changes, ssl.allow.san.changes
 	Nodes                bool        // other nodes connect here by the same settings
+	SystemRoots          bool        // trust the system's CAs besides those in Truststore
 	// Names maps each Kafka setting to its source and configured name, for error messages.
 	Names map[string]string
 }
@@ -52,6 +53,9 @@ func source(s Store, location, text string) string {
 	}
 	return text
 }
+
+// ReadStore returns the content of a file with certificates or keys.
+func ReadStore(path string) ([]byte, error) { return Store{Location: path}.read() }
 
 // read returns a store's bytes; largest bounds what is taken for one.
 func (s Store) read() ([]byte, error) {

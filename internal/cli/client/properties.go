@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/cli/command"
 	"tidemark/internal/config"
 )
 
@@ -45,6 +46,7 @@ func UseProperties(c *cobra.Command, keys ...string) {
 func UnusedProperties(c *cobra.Command) (warnings []string) {
 	set := properties(c)
 	protocol := config.Protocol(strings.ToUpper(cmp.Or(set["security.protocol"].Value, "PLAINTEXT")))
+	hasPEMs := false
 	byReason := map[string][]string{}
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		_, known := config.Lookup(key)
@@ -53,6 +55,9 @@ func UnusedProperties(c *cobra.Command) (warnings []string) {
 		switch {
 		case isTLS && !protocol.TLS(), isSASL && !protocol.SASL():
 			reason = "security.protocol is " + string(protocol)
+		case config.IsLibrdkafkaTLS(key):
+			hasPEMs = true
+			continue
 		case isTLS && known, isSASL, slices.Contains(connectionProperties, key), strings.HasPrefix(key, "config.providers"),
 			config.IsRegistryProperty(key), slices.Contains(c.Flag("command-config").Annotations[usedProperties], key):
 			continue
@@ -63,6 +68,23 @@ func UnusedProperties(c *cobra.Command) (warnings []string) {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		warnings = append(warnings, fmt.Sprintf("--command-config: ignoring %s, because %s", strings.Join(byReason[reason], ", "), reason))
+	}
+	if hasPEMs {
+		warnings = append(warnings, unusedPEMs(c)...)
+	}
+	return warnings
+}
+
+// unusedPEMs opens the certificates that have librdkafka's names. Other errors are reported when the client connects.
+func unusedPEMs(c *cobra.Command) (warnings []string) {
+	name := flagValue(c, "command-config")
+	text, _ := os.ReadFile(name)
+	loaded, err := config.LoadClient(config.Source{Name: name, Text: string(text), Environ: command.EnvOf(c.Context()).Environ})
+	if err != nil {
+		return nil
+	}
+	for _, w := range loaded.Warnings {
+		warnings = append(warnings, "--command-config: "+w)
 	}
 	return warnings
 }
