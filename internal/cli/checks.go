@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/cli/change"
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
@@ -50,9 +51,9 @@ func checkFlags(c *cobra.Command, env command.Env, args []string) error {
 		return err
 	}
 	for _, a := range flags.Ambiguities(c, args) {
-		// A command with --dry-run changes something, and no release has accepted such input for
+		// A strict command changes something, and no release has accepted such input for
 		// it. The others only warn, because existing scripts must keep working.
-		if c.Flag("dry-run") != nil {
+		if change.IsStrict(c) {
 			return errors.New(a.Problem)
 		}
 		env.Warnf("%s; %s", a.Problem, a.Effect)

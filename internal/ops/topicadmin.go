@@ -64,6 +64,22 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string, confirmed bool) er
 	return requires(responseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage), acl.Delete, acl.Topic, name)
 }
 
+// PreviewTopicDeletion returns a topic's partition count, and whether the client has DELETE on the topic.
+func (a *Admin) PreviewTopicDeletion(ctx context.Context, name string) (partitions int, allowed bool, err error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
+	resp, err := req.RequestWith(ctx, a.cl)
+	if err != nil {
+		return 0, false, err
+	}
+	if len(resp.Topics) != 1 {
+		return 0, false, errNoResult
+	}
+	t := resp.Topics[0]
+	allowed = t.AuthorizedOperations < 0 || t.AuthorizedOperations&(1<<acl.Delete) != 0 // negative is not reported
+	return len(t.Partitions), allowed, requires(kerr.ErrorForCode(t.ErrorCode), acl.Describe, acl.Topic, name)
+}
+
 // CreatePartitions raises a topic's partition count. assignment has the replicas of each new partition, or is nil.
 func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32, assignment [][]int32, validateOnly bool) error {
 	t := kmsg.CreatePartitionsRequestTopic{Topic: topic, Count: count}

@@ -2,11 +2,11 @@ package acls
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/cli/change"
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
@@ -90,6 +90,7 @@ repeated; one ACL is created for each combination.`,
 }
 
 func newACLsDelete(env command.Env) *cobra.Command {
+	var ch change.Flags
 	var conn client.Flags
 	var f entryFlags
 	var format string
@@ -97,9 +98,11 @@ func newACLsDelete(env command.Env) *cobra.Command {
 		Use:   "delete",
 		Short: "Delete the ACLs that match the flags, and print them",
 		Long: `Delete the ACLs that match the flags, and print them. A repeated flag matches
-any of its values. Without --deny, both ALLOW and DENY ACLs match.`,
+any of its values. Without --deny, both ALLOW and DENY ACLs match. The commands
+that restore the deleted ACLs are printed on standard error.`,
 		Example: "  tidemark acls delete --principal User:alice --topic orders",
 	}
+	ch.AddLateDryRun(c)
 	f.add(c, "")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		filters, err := f.filters()
@@ -110,12 +113,20 @@ any of its values. Without --deny, both ALLOW and DENY ACLs match.`,
 			return command.Usagef("specify at least one filter, such as --principal or --topic; an empty filter would delete all ACLs")
 		}
 		return conn.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
+			if ch.DryRun {
+				plan, err := deletionPlan(ctx, admin, &conn, filters)
+				if err != nil {
+					return err
+				}
+				return ch.Run(ctx, env, format, plan)
+			}
 			gone, err := admin.DeleteACLs(ctx, filters)
+			defer printUndo(env, &conn, gone) // also if only some filters have failed
 			if err != nil {
 				return err
 			}
 			if len(gone) == 0 {
-				return errors.New("no ACL matches the filter; run tidemark acls list to see all ACLs")
+				return noMatchError(&conn)
 			}
 			return printACLs(env, format, gone)
 		})

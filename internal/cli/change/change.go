@@ -25,6 +25,20 @@ func (f *Flags) AddDryRun(c *cobra.Command) {
 	c.Flags().BoolVar(&f.DryRun, "dry-run", false, "validate and show the plan without changing anything")
 }
 
+// AddLateDryRun is AddDryRun for a command that was released without it, and so keeps accepting ambiguous flags.
+func (f *Flags) AddLateDryRun(c *cobra.Command) {
+	f.AddDryRun(c)
+	_ = c.Flags().SetAnnotation("dry-run", lateAnnotation, []string{"true"}) // fails only without the flag
+}
+
+const lateAnnotation = "late"
+
+// IsStrict reports whether c has had --dry-run since its first release.
+func IsStrict(c *cobra.Command) bool {
+	f := c.Flag("dry-run")
+	return f != nil && f.Annotations[lateAnnotation] == nil
+}
+
 // Add registers --dry-run and --yes.
 func (f *Flags) Add(c *cobra.Command) {
 	f.AddDryRun(c)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -92,8 +93,10 @@ func newTopicsDelete(env command.Env) *cobra.Command {
 	var ch change.Flags
 	var f client.AdminFlags
 	c := &cobra.Command{
-		Use:               "delete TOPIC",
-		Short:             "Delete a topic and its records",
+		Use:   "delete TOPIC",
+		Short: "Delete a topic and its records",
+		Long: `Delete a topic and its records. --dry-run checks that the topic exists, and
+warns if you lack DELETE on it. The controller can still reject the deletion.`,
 		Example:           "  tidemark topics delete orders",
 		Args:              flags.ExactArgs(1, "one topic"),
 		ValidArgsFunction: client.CompleteTopics(&f.Flags),
@@ -103,11 +106,18 @@ func newTopicsDelete(env command.Env) *cobra.Command {
 				if api.IsInternal(args[0]) {
 					env.Warnf("%s is an internal topic; deleting it destroys the state of all groups or transactions stored in it",
 						args[0])
-					if command.IsTerminal(env.In) {
+					if command.IsTerminal(env.In) && !ch.DryRun {
 						if err := ch.Confirm(ctx, env, "Delete "+args[0]+"?"); err != nil {
 							return err
 						}
 					}
+				}
+				if ch.DryRun {
+					plan, err := deletionPlan(ctx, env, admin, args[0])
+					if err != nil {
+						return err
+					}
+					return ch.Run(ctx, env, f.Output, plan)
 				}
 				if err := admin.DeleteTopic(ctx, args[0], api.IsInternal(args[0])); err != nil {
 					if _, denied := errors.AsType[*ops.AuthorizationError](err); denied {
@@ -124,6 +134,23 @@ func newTopicsDelete(env command.Env) *cobra.Command {
 		},
 	}
 	f.Add(c)
+	ch.AddLateDryRun(c)
 	c.Flags().BoolVarP(&ch.Yes, "yes", "y", false, "do not ask for confirmation before deleting an internal topic")
 	return c
+}
+
+// deletionPlan is only for a dry run, because the deletion itself needs no metadata.
+func deletionPlan(ctx context.Context, env command.Env, admin *ops.Admin, topic string) (change.Plan, error) {
+	partitions, allowed, err := admin.PreviewTopicDeletion(ctx, topic)
+	if err == nil && !allowed { // no response shows DELETE on the cluster
+		env.Warnf("you lack DELETE on topic %s, so the deletion will be denied unless you have ALL on the cluster", topic)
+	}
+	if _, denied := errors.AsType[*ops.AuthorizationError](err); err != nil && !denied {
+		err = client.TopicError(topic, err)
+	}
+	return change.Plan{JSON: map[string]any{"topic": topic, "partitions": partitions}, Print: func(w io.Writer) error {
+		_, err := fmt.Fprintf(w, "Would delete topic %s and the records of its %s.\n", legible.Line(topic),
+			output.Count(partitions, "partition"))
+		return err
+	}}, err
 }

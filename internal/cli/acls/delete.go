@@ -1,0 +1,59 @@
+package acls
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"tidemark/internal/acl"
+	"tidemark/internal/cli/change"
+	"tidemark/internal/cli/client"
+	"tidemark/internal/cli/command"
+	"tidemark/internal/ops"
+)
+
+func noMatchError(conn *client.Flags) error {
+	return fmt.Errorf("no ACL matches the filter; to see all ACLs, run: %s", conn.Command("acls list"))
+}
+
+// deletionPlan lists the ACLs that the filters match, for a dry run.
+func deletionPlan(ctx context.Context, admin *ops.Admin, conn *client.Flags, filters []acl.Filter) (change.Plan, error) {
+	var matched []acl.ACL
+	var rows []Row
+	seen := map[acl.ACL]bool{}
+	for _, filter := range filters {
+		found, err := admin.ACLs(ctx, filter)
+		if err != nil {
+			return change.Plan{}, err
+		}
+		for _, a := range found {
+			if !seen[a] {
+				seen[a] = true
+				matched, rows = append(matched, a), append(rows, rowOf(a))
+			}
+		}
+	}
+	if len(matched) == 0 {
+		return change.Plan{}, noMatchError(conn)
+	}
+	return change.Plan{JSON: rows, Print: func(w io.Writer) error { return printACLs(command.Env{Out: w}, "text", matched) }}, nil
+}
+
+// printUndo prints a shell script that restores deleted ACLs. DENY comes first, so that no step grants too much.
+func printUndo(env command.Env, conn *client.Flags, deleted []acl.ACL) {
+	if len(deleted) > 0 {
+		fmt.Fprintln(env.Err, "# To restore the deleted ACLs:")
+	}
+	for _, permission := range []acl.Permission{acl.Deny, acl.Allow} {
+		for _, a := range deleted {
+			switch {
+			case a.Does != permission:
+			case cmp.Or(checkMatchable(a), checkOperation(a.Operation, a.Type)) != nil:
+				fmt.Fprintln(env.Err, "# acls add rejects this ACL as a likely mistake; restore it with kafka-acls:", client.ACLFlags(a))
+			default:
+				fmt.Fprintln(env.Err, conn.Command("acls add "+client.ACLFlags(a)))
+			}
+		}
+	}
+}
