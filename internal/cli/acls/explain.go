@@ -253,7 +253,7 @@ func (e *explanation) print(env command.Env) error {
 		fmt.Fprintf(env.Out, "  %s\n", legible.Line(c))
 	}
 	if e.Note != "" {
-		fmt.Fprintf(env.Out, "note: %s\n", e.Note)
+		output.Printf(env.Out, "note: %s\n", e.Note)
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ func (f *canStopFlags) run(ctx context.Context, env command.Env, ids []model.Bro
 			now = v.Progress()
 		}
 		if now != lastReason {
-			fmt.Fprintln(env.Err, "waiting:", now)
+			output.Printf(env.Err, "waiting: %s\n", now)
 			lastReason = now
 		}
 		select {

@@ -166,7 +166,7 @@ func (f *explainFlags) explainApacheKafka(ctx context.Context) (a explain.Answer
 func printAnswer(w io.Writer, a explain.Answer, now time.Time) error {
 	var b strings.Builder
 	if len(a.Findings) == 0 || a.Findings[0].Sentence != a.Sentence {
-		fmt.Fprintln(&b, a.Sentence)
+		output.Printf(&b, "%s\n", a.Sentence)
 	}
 	for _, f := range a.Findings {
 		if f.SymptomOf == explain.CodeRackOffline {
@@ -175,36 +175,36 @@ func printAnswer(w io.Writer, a explain.Answer, now time.Time) error {
 		if b.Len() > 0 {
 			fmt.Fprintln(&b)
 		}
-		fmt.Fprintln(&b, f.Sentence)
+		output.Printf(&b, "%s\n", f.Sentence)
 		severity := string(f.Severity)
 		if f.Risk {
 			severity += " (risk)"
 		}
-		fmt.Fprintf(&b, "  %s, %s: %s %s", severity, f.Code, f.Culprit.Kind, f.Culprit.ID)
+		output.Printf(&b, "  %s, %s: %s %s", severity, f.Code, f.Culprit.Kind, f.Culprit.ID)
 		if f.Since != nil {
 			before := map[bool]string{true: "before "}[f.SinceBefore]
-			fmt.Fprintf(&b, ", since %s%s (%s)", before, f.Since.Local().Format(time.DateTime), now.Sub(*f.Since).Round(time.Second))
+			output.Printf(&b, ", since %s%s (%s)", before, f.Since.Local().Format(time.DateTime), now.Sub(*f.Since).Round(time.Second))
 		}
 		switch {
 		case f.Never:
 			fmt.Fprint(&b, ", will not resolve on its own")
 		case f.ETASeconds != nil:
-			fmt.Fprintf(&b, ", about %s left", explain.About(*f.ETASeconds))
+			output.Printf(&b, ", about %s left", explain.About(*f.ETASeconds))
 		}
 		fmt.Fprintln(&b)
 		if f.Advice != "" {
-			fmt.Fprintf(&b, "  %s\n", f.Advice)
+			output.Printf(&b, "  %s\n", f.Advice)
 		}
 		if f.Command != "" {
-			fmt.Fprintf(&b, "  $ %s\n", f.Command)
+			output.Printf(&b, "  $ %s\n", f.Command)
 		}
 		if text := evidenceText(f.Evidence); text != "" {
-			fmt.Fprintf(&b, "  %s\n", text)
+			output.Printf(&b, "  %s\n", text)
 		}
 	}
 	printLinks(&b, a.ReplicationLinks)
 	for _, u := range a.Unknown {
-		fmt.Fprintf(&b, "\nUnknown: %s\n", u)
+		output.Printf(&b, "\nUnknown: %s\n", u)
 	}
 	_, err := io.WriteString(legible.NewWriter(w), b.String())
 	return err

@@ -60,37 +60,37 @@ func (f *explainFlags) incidents(ctx context.Context) (r incident.Report, err er
 func printIncidents(w io.Writer, r incident.Report) error {
 	var b strings.Builder
 	local := func(t time.Time) string { return t.Local().Format(time.DateTime) }
-	fmt.Fprintf(&b, "Since %s: %s\n", local(r.Since), r.Sentence)
+	output.Printf(&b, "Since %s: %s\n", local(r.Since), r.Sentence)
 	for _, in := range r.Incidents {
-		fmt.Fprintf(&b, "\nIncident %s, %s: %s\n", in.ID, in.Severity, in.Span(r.At, local))
+		output.Printf(&b, "\nIncident %s, %s: %s\n", in.ID, in.Severity, in.Span(r.At, local))
 		for _, h := range in.Harm {
 			if h.Sentence != in.Cause.Sentence && h.Kind != incident.OtherHarm {
-				fmt.Fprintf(&b, "  Harm: %s\n", h.Sentence)
+				output.Printf(&b, "  Harm: %s\n", h.Sentence)
 			}
 		}
 		f := in.Cause
-		fmt.Fprintf(&b, "  Cause: %s\n    %s: %s %s\n", f.Sentence, f.Code, f.Culprit.Kind, f.Culprit.ID)
+		output.Printf(&b, "  Cause: %s\n    %s: %s %s\n", f.Sentence, f.Code, f.Culprit.Kind, f.Culprit.ID)
 		if f.Advice != "" && in.End == nil { // the remedy for a problem that has ended could do harm
-			fmt.Fprintf(&b, "    %s\n", f.Advice)
+			output.Printf(&b, "    %s\n", f.Advice)
 		}
 		if f.Command != "" && in.End == nil {
-			fmt.Fprintf(&b, "    $ %s\n", f.Command)
+			output.Printf(&b, "    $ %s\n", f.Command)
 		}
 		if text := evidenceText(f.Evidence); text != "" {
-			fmt.Fprintf(&b, "    %s\n", text)
+			output.Printf(&b, "    %s\n", text)
 		}
 		for _, other := range in.OtherFindings {
-			fmt.Fprintf(&b, "  Also: %s\n", other.Sentence)
+			output.Printf(&b, "  Also: %s\n", other.Sentence)
 		}
 	}
 	if len(r.Unobserved)+len(r.Unknown) > 0 {
 		fmt.Fprintln(&b)
 	}
 	for _, p := range r.Unobserved {
-		fmt.Fprintf(&b, "Not observed: %s to %s\n", local(p.From), local(p.To))
+		output.Printf(&b, "Not observed: %s to %s\n", local(p.From), local(p.To))
 	}
 	for _, u := range r.Unknown {
-		fmt.Fprintf(&b, "Unknown: %s\n", u)
+		output.Printf(&b, "Unknown: %s\n", u)
 	}
 	_, err := io.WriteString(legible.NewWriter(w), b.String())
 	return err

@@ -68,7 +68,7 @@ func printList(w io.Writer, title string, items []string) {
 	}
 	fmt.Fprintf(w, "\n%s:\n", title)
 	for i, item := range items {
-		fmt.Fprintf(w, "  %d. %s\n", i+1, item)
+		output.Printf(w, "  %d. %s\n", i+1, item)
 	}
 }
 

@@ -49,3 +49,20 @@ func Table(w io.Writer, header []string, rows [][]string) error {
 	}
 	return tw.Flush()
 }
+
+// Printf prints text for people. It escapes each argument to one line, so that a name that a client has chosen cannot
+// pass for a line of the output, such as a suggested command.
+func Printf(w io.Writer, format string, args ...any) {
+	escaped := make([]any, len(args))
+	for i, arg := range args {
+		escaped[i] = oneLine{arg}
+	}
+	fmt.Fprintf(w, format, escaped...)
+}
+
+type oneLine struct{ value any }
+
+// Format implements fmt.Formatter.
+func (o oneLine) Format(s fmt.State, verb rune) {
+	fmt.Fprint(s, legible.Line(fmt.Sprintf(fmt.FormatString(s, verb), o.value)))
+}
