@@ -20,7 +20,9 @@ func TestExplainKeepsNamesOnTheirLine(t *testing.T) {
 		"--no-dial":  explain.Answer{Sentence: forgedName, Findings: []explain.Finding{f}, Unknown: []string{forgedName}},
 		"--since=1h": incident.Report{Sentence: forgedName, Incidents: []incident.Incident{{Cause: f}}, Unknown: []string{forgedName}},
 	} {
-		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(response) }))
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_ = json.NewEncoder(w).Encode(response)
+		}))
 		defer node.Close()
 		for format, want := range map[string]string{"text": `A app\u000aforged`, "json": `A app\nforged`} {
 			_, out, errs := run("explain", flag, "--http", node.URL, "-o", format)
@@ -42,7 +44,8 @@ func TestCommandsKeepNamesOnTheirLine(t *testing.T) {
 	n.call(t, forgedName)
 	names := strings.NewReplacer("NAME", forgedName, "JOINED", "members of "+forgedName, "DIR", t.TempDir())
 	for _, line := range []string{"groups list", "groups describe NAME", "groups describe JOINED", "groups describe absentNAME",
-		"groups reset-offsets NAME --to earliest --dry-run", "groups delete JOINED --yes", "transactions list", "transactions describe NAME",
+		"groups reset-offsets NAME --to earliest --dry-run", "groups delete JOINED --yes",
+		"transactions list", "transactions describe NAME",
 		"transactions abort NAME --dry-run", "quotas set producer_byte_rate=1000000 --client-id NAME", "quotas list",
 		"acls add --principal User:NAME --operation read --group NAME", "acls explain --principal User:NAME --operation read --group NAME",
 		"backup create DIR", "backup restore DIR --rename t=u --dry-run", "acls delete --group NAME", "config get --group NAME",

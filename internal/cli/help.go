@@ -26,9 +26,6 @@ func printUsage(c *cobra.Command) error {
 	if c.HasAvailableSubCommands() {
 		fmt.Fprintf(&b, "\n  %s [command]", c.CommandPath())
 	}
-	if len(c.Aliases) > 0 {
-		section("Aliases:", "  "+c.NameAndAliases())
-	}
 	section("Examples:", c.Example)
 	ungrouped := "Available Commands:"
 	for _, g := range c.Groups() {

@@ -40,12 +40,14 @@ func TestCommandConfigOfLibrdkafka(t *testing.T) {
 	}
 	ports, err := proc.FreePorts(3)
 	ok(err)
-	const jaas = `sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="pw" user_a="pw";`
+	const jaas = `sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required ` +
+		`username="a" password="pw" user_a="pw";`
 	truststore := "ssl.truststore.location=" + write("ca", ca.Certificate())
 	n, err := newNode(dir, truststore, "ssl.keystore.location="+write("both", both), "sasl.enabled.mechanisms=PLAIN",
 		fmt.Sprintf("listeners=APP://127.0.0.1:%d,PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d", ports[0], ports[1], ports[2]),
 		fmt.Sprint("controller.quorum.voters=1@127.0.0.1:", ports[2]), "listener.name.app.plain."+jaas,
-		"listener.security.protocol.map=APP:SASL_SSL,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT", "listener.name.app.ssl.client.auth=required")
+		"listener.security.protocol.map=APP:SASL_SSL,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"listener.name.app.ssl.client.auth=required")
 	ok(err)
 	defer n.stop()
 

@@ -109,9 +109,6 @@ func writeCommand(b *strings.Builder, c *cobra.Command, heading string, describe
 	if c.Use != c.Name() { // it takes arguments
 		fmt.Fprintf(b, "\nUsage: `%s`\n", strings.TrimSuffix(c.UseLine(), " [flags]"))
 	}
-	if len(c.Aliases) > 0 {
-		fmt.Fprintf(b, "\nAliases: `%s`.\n", strings.Join(c.Aliases, "`, `"))
-	}
 	own := flagRows{}
 	var shared []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
@@ -138,7 +135,9 @@ func writeCommand(b *strings.Builder, c *cobra.Command, heading string, describe
 		described = group
 	}
 	for _, sub := range c.Commands() {
-		writeCommand(b, sub, "###", described)
+		if !sub.Hidden {
+			writeCommand(b, sub, "###", described)
+		}
 	}
 }
 

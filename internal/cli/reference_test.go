@@ -37,7 +37,9 @@ func TestReferenceDescribesEveryFlag(t *testing.T) {
 			}
 		})
 		for _, sub := range c.Commands() {
-			check(sub, above+own)
+			if !sub.Hidden {
+				check(sub, above+own)
+			}
 		}
 	}
 	for _, c := range Commands().Commands() {

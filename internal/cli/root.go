@@ -54,6 +54,7 @@ func prepare(env command.Env) command.Env {
 func Execute(ctx context.Context, env command.Env, args []string) error {
 	env = prepare(env)
 	root := newRoot(env, args)
+	acceptSynonyms(root)
 	root.SetArgs(args)
 	root.SetOut(env.Out)
 	root.SetErr(env.Err)

@@ -23,6 +23,10 @@ func checkCommandPath(root *cobra.Command, args []string) error {
 			return nil
 		}
 		next := subcommand(c, name)
+		c.SuggestionsMinimumDistance = 2
+		if next == nil && isTopicReport(c) && len(c.SuggestionsFor(name)) == 0 {
+			return nil // a topic
+		}
 		if next == nil {
 			return command.Usage(errors.New(unknownCommand(c, name)))
 		}
@@ -64,9 +68,6 @@ func flagError(c *cobra.Command, err error) error {
 		return command.Usagef("%w (%s)", err, see)
 	}
 	name := unknown.GetSpecifiedName()
-	if name == "topic" && strings.HasSuffix(c.Use, " TOPIC") {
-		return command.Usagef("the topic is an argument, not a flag: %s TOPIC", c.CommandPath())
-	}
 	all := &cobra.Command{SuggestionsMinimumDistance: max(2, len(name)/3)}
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		all.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})

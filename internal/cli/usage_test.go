@@ -49,7 +49,7 @@ func TestWrongInput(t *testing.T) {
 		{"consume t --from-begining", 2, "unknown flag --from-begining; did you mean --from-beginning?"},
 		{"consume t --xyzzyxyzzy", 2, "unknown flag --xyzzyxyzzy; see tidemark consume --help"},
 		{"consume t -y", 2, "unknown shorthand flag"},
-		{"consume --topic orders", 2, "the topic is an argument, not a flag: tidemark consume TOPIC"},
+		{"consume t --topic orders", 2, "expected one topic"},
 		{"partitions -o xml", 2, "expected text or json"},
 		{"consume t --offset x", 2, "expected a number"},
 		{"produce t " + nobody, 1, "cannot reach a broker at 127.0.0.1:1"},

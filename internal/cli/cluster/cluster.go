@@ -17,7 +17,7 @@ import (
 
 // New returns the cluster command.
 func New(env command.Env) *cobra.Command {
-	c := &cobra.Command{Use: "cluster", Short: "Show the cluster ID and the controller quorum"}
+	c := &cobra.Command{Use: "cluster", Short: "Show the cluster ID"}
 	c.AddCommand(newID(env), newQuorum(env))
 	return c
 }
@@ -45,7 +45,7 @@ func newID(env command.Env) *cobra.Command {
 func newQuorum(env command.Env) *cobra.Command {
 	var f client.AdminFlags
 	c := &cobra.Command{Use: "quorum", Short: "Show the active controller and each node's metadata lag",
-		Example: "  tidemark cluster quorum", Args: flags.NoArgs}
+		Example: "  tidemark cluster quorum", Args: flags.NoArgs, Hidden: true} // help lists quorum status
 	f.Add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {

@@ -37,13 +37,15 @@ type CheckResult struct {
 func newConfigCheck(env command.Env) *cobra.Command {
 	var f flags.ServerConfig
 	var format string
+	var all bool
 	c := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Validate a server.properties file and show the effective values",
 		Long: `Load a server.properties file as the server command does, including environment
 variables and flags. Print each effective value with its source, and mark the
 settings that have no effect. Nothing is started or written. The exit code is 1
-if the server would reject the file.`,
+if the server would reject the file. On a terminal, defaults are shown only with
+--all.`,
 		Example: "  tidemark config check server.properties",
 		Args:    flags.ExactArgs(1, "one server.properties file"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -60,11 +62,15 @@ if the server would reject the file.`,
 			if err != nil {
 				return err
 			}
+			if !all && command.IsTerminal(env.RawOut) {
+				v.Settings = slices.DeleteFunc(v.Settings, func(s config.Effective) bool { return s.From == "default" })
+			}
 			return printCheckResult(env, v)
 		},
 	}
 	f.Add(c)
 	f.AddStandalone(c)
+	c.Flags().BoolVar(&all, "all", false, "also show the defaults on a terminal")
 	output.Flag(c, &format)
 	return c
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -38,8 +39,31 @@ type healthFlags struct {
 	address client.HTTPAddress
 	config  string
 	output  string
-	wait    int // seconds
+	wait    seconds
 }
+
+// seconds is a flag that takes a number of seconds or a duration.
+type seconds int64
+
+// Set implements pflag.Value.
+func (s *seconds) Set(text string) error {
+	n, err := strconv.ParseInt(text, 0, 64)
+	if err != nil {
+		d, err := flags.ParseDuration(text)
+		if err != nil || d < 0 {
+			return errors.New("expected a duration such as 30s")
+		}
+		n = int64(math.Ceil(d.Seconds()))
+	}
+	*s = seconds(n)
+	return nil
+}
+
+// String implements pflag.Value.
+func (s *seconds) String() string { return strconv.FormatInt(int64(*s), 10) }
+
+// Type implements pflag.Value.
+func (*seconds) Type() string { return "int" }
 
 // NewHealth returns the health command.
 func NewHealth(env command.Env) *cobra.Command {
@@ -52,14 +76,14 @@ service health checks. The exit code is 0 if the node is ready. Otherwise it is
 1 and the reason is printed. If several nodes share a host, select one with
 --http.`,
 		Example: `  tidemark health
-  tidemark health --wait 30 -o json`,
+  tidemark health --wait 30s -o json`,
 		Args: flags.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runHealth(cmd.Context(), env, f) },
 	}
 	client.AddHTTP(c, &f.address)
 	addNodeConfig(c, &f.config)
 	output.Flag(c, &f.output)
-	c.Flags().IntVar(&f.wait, "wait", 0, "seconds to wait for the node to become ready")
+	c.Flags().Var(&f.wait, "wait", "wait this `duration` for the node to become ready, such as 30s; a number is seconds")
 	return c
 }
 

@@ -94,7 +94,7 @@ func (r *repair) apply(ctx context.Context, admin *ops.Admin, plan ops.MetadataR
 	}
 	if remaining > 0 {
 		return fmt.Errorf("%s; Apache Kafka still cannot read %s, so the metadata log was not trimmed; "+
-			"see tidemark metadata repair --dry-run", done, output.Count(remaining, "value"))
+			"see %s", done, output.Count(remaining, "value"), r.Command("metadata repair --dry-run"))
 	}
 	return admin.AwaitReadableLog(ctx, trimTimeout)
 }

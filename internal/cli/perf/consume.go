@@ -38,7 +38,7 @@ latency from the record timestamps. This requires synchronized clocks.`,
 			case load.Follow:
 				fmt.Fprintln(env.Err, "waiting for new records")
 			case stored == 0:
-				return fmt.Errorf("topic %s is empty; run tidemark perf produce first, or use --follow", load.Topic)
+				return fmt.Errorf("topic %s is empty; use --follow, or first run %s", load.Topic, f.Command("perf produce", load.Topic))
 			case expected > stored:
 				env.Warnf("--records %d: the topic has only %s", expected, output.Count(int(stored), "record"))
 				fallthrough

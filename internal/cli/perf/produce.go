@@ -82,7 +82,7 @@ func (f *produceFlags) run(ctx context.Context, env command.Env, admin *ops.Admi
 	topic := f.load.Topic
 	start, end, err := admin.TopicRange(ctx, topic)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("%w; create it with tidemark topics create", err)
+		return fmt.Errorf("%w; create it with %s", err, f.Command("topics create", topic))
 	} else if err != nil {
 		return err
 	}

@@ -145,8 +145,8 @@ func withToken(f *client.AdminFlags, cmd *cobra.Command, env command.Env, id str
 		}
 		i := slices.IndexFunc(all, func(t kadm.DelegationToken) bool { return t.TokenID == id })
 		if i < 0 {
-			return fmt.Errorf("token %s does not exist, or you are not authorized to describe it; run tidemark tokens list",
-				legible.Line(id))
+			return fmt.Errorf("token %s does not exist, or you are not authorized to describe it; run %s",
+				legible.Line(id), f.Command("tokens list"))
 		}
 		return do(ctx, adm, all[i])
 	})

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/api"
@@ -32,6 +33,7 @@ func newTopicsCreate(env command.Env) *cobra.Command {
 	var partitions int32
 	var replicas int16
 	var configs []string
+	var ifNotExists bool
 	c := &cobra.Command{
 		Use:               "create TOPIC",
 		Short:             "Create a topic",
@@ -51,6 +53,9 @@ func newTopicsCreate(env command.Env) *cobra.Command {
 			return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
 				r, err := admin.CreateTopic(ctx, ops.NewTopic{Name: args[0], Partitions: partitions, ReplicationFactor: replicas,
 					Configs: set})
+				if ifNotExists && errors.Is(err, kerr.TopicAlreadyExists) {
+					return printExisting(ctx, env, admin, f.Output, args[0])
+				}
 				if err != nil {
 					return err
 				}
@@ -67,10 +72,25 @@ func newTopicsCreate(env command.Env) *cobra.Command {
 	c.Flags().Int32Var(&partitions, "partitions", -1, "number of partitions (default: the cluster's num.partitions)")
 	c.Flags().Int16Var(&replicas, "replication-factor", -1, "replicas per partition (default: the cluster's default.replication.factor)")
 	c.Flags().StringArrayVar(&configs, "config", nil, "topic config as key=value; may be repeated")
+	c.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "succeed without a change if the topic exists")
 	for _, name := range []string{"partitions", "replication-factor"} {
 		c.Flags().Lookup(name).DefValue = "0" // hides it: the help text names the real default
 	}
 	return c
+}
+
+// printExisting is the result of --if-not-exists. The counts in JSON are -1 if the topic cannot be described,
+// because CREATE does not imply DESCRIBE.
+func printExisting(ctx context.Context, env command.Env, admin *ops.Admin, format, topic string) error {
+	if format != "json" {
+		_, err := fmt.Fprintf(env.Out, "Topic %s already exists; nothing was changed.\n", legible.Line(topic))
+		return err
+	}
+	row := Row{Topic: topic, Partitions: -1, Replicas: -1}
+	if found, _ := admin.Topics(ctx, topic); len(found) == 1 && len(found[0].Partitions) > 0 {
+		row.Partitions, row.Replicas = len(found[0].Partitions), len(found[0].Partitions[0].Replicas)
+	}
+	return output.JSON(env.Out, row)
 }
 
 // minISRWarning warns if min.insync.replicas, which may be an inherited default, exceeds the
