@@ -255,7 +255,8 @@ func (s *S3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 		defer w.stop()
 		for o := range s.core.ListObjectsIter(w.ctx, s.cfg.Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 			w.pause()
-			if !yield(Object{o.Key, o.Size, o.LastModified, isArchiveClass(o.StorageClass)}, s.fail(w, "list", prefix, o.Err)) || o.Err != nil {
+			object := Object{o.Key, o.Size, o.LastModified, isArchiveClass(o.StorageClass)}
+			if !yield(object, s.fail(w, "list", prefix, o.Err)) || o.Err != nil {
 				return
 			}
 			w.progress()

@@ -15,7 +15,7 @@ import (
 // Release 0.5 writes the backups, and uses the location again after this release has trimmed one.
 func TestTrimmedBackupAndRelease05(t *testing.T) {
 	s, _ := startSite(t)
-	previous, dir := cluster.BuildRelease(t, "def1c0cd"), t.TempDir()
+	previous, dir := cluster.BuildRelease(t, cluster.FifthRelease), t.TempDir()
 	s.create("live", "deleted", "emptied")
 	s.write(0, 5, 0, "live", "deleted", "emptied")
 	s.commit("job", "deleted", 3)
@@ -42,7 +42,8 @@ func TestTrimmedBackupAndRelease05(t *testing.T) {
 	}
 	for i, program := range []string{previous, cluster.Binary(t)} {
 		for _, topic := range []string{"deleted", "emptied"} {
-			s.expectOf(program, 0, "", "backup restore", dir, fmt.Sprintf("--yes --topic %s --rename %[1]s=%[1]s%d --backup", topic, i), id)
+			s.expectOf(program, 0, "", "backup restore", dir, "--yes --backup", id,
+				fmt.Sprintf("--topic %s --rename %[1]s=%[1]s%d", topic, i))
 			s.wantValues(fmt.Sprint(topic, i), 5)
 		}
 		s.wantOffset("job", fmt.Sprint("deleted", i), 3)

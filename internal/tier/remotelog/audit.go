@@ -107,7 +107,8 @@ func (r *replica) reportLost(lost []tier.Piece) {
 	}
 	var class objstore.Class
 	r.update(func() { class = cmp.Or(r.mu.lostAs[lost[0].Segment.ID], objstore.NotFound) })
-	what := map[objstore.Class]string{objstore.NotFound: "lacks", objstore.Corrupt: "has shortened", objstore.Archived: "has archived"}[class]
+	what := map[objstore.Class]string{objstore.NotFound: "lacks", objstore.Corrupt: "has shortened",
+		objstore.Archived: "has archived"}[class]
 	err := classified{class, fmt.Errorf("the store %s objects of %d segment(s) within offsets %d to %d, such as %s", what,
 		len(lost), lost[0].From, lost[len(lost)-1].To-1, r.locate(lost[0].Segment))}
 	var f *Failure
