@@ -21,6 +21,9 @@ func (w *versionWatch) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // KeepsVersions reports whether a deletion has only added a delete marker, and so has freed no space.
 func KeepsVersions(s Store) bool {
+	if p, ok := s.(prefixed); ok {
+		return KeepsVersions(p.s)
+	}
 	bucket, ok := s.(*S3)
 	return ok && bucket.versions.seen.Load()
 }
