@@ -78,6 +78,9 @@ func (a ACL) Record(id model.UUID) *metadata.AccessControlEntryRecord {
 		Principal: a.Principal, Host: a.Host, Operation: int8(a.Operation), Permission: int8(a.Does)}
 }
 
+// In reports whether the image has the ACL.
+func (a ACL) In(img *metadata.Image) bool { return img.ACLs.Contains(a.Record(model.UUID{})) }
+
 // String is the ACL as Kafka's authorizer prints it.
 func (a ACL) String() string {
 	return fmt.Sprintf("StandardAcl[resourceType=%s, resourceName=%s, patternType=%s, principal=%s, host=%s, operation=%s, "+

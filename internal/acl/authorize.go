@@ -58,11 +58,11 @@ func (a *Policy) Decide(q *Query) Decision {
 	}
 	var allowed *ACL
 	for _, w := range [...]principalKey{{q.Principal.Type, q.Principal.Name}, wildcardKey} {
-		g := a.Index.of[w]
-		if g == nil || q.Resource.Type <= AnyType || q.Resource.Type > User {
+		g := a.Index.grantsOf(w, q.Resource.Type)
+		if g == nil {
 			continue
 		}
-		allows, denies := g.on[q.Resource.Type].find(q)
+		allows, denies := g.find(q)
 		if denies != nil {
 			return Decision{false, MatchingACL, denies}
 		}
@@ -87,20 +87,16 @@ func (a *Policy) IsSuper(p Principal) bool {
 
 // Covers reports whether any ACL, for any principal, covers the resource.
 func (x *Index) Covers(r Resource) bool {
-	return r.Type > AnyType && r.Type <= User && x.covered[r.Type].cover(r.Name)
+	return r.Type > AnyType && r.Type <= User && x.covered[r.Type].anyCovering(r.Name, func(acls int) bool { return acls > 0 })
 }
 
 // find returns the first ACL that allows, and the first that denies.
-func (p *patterns) find(q *Query) (allows, denies *ACL) {
-	if allows, denies = first(p.literal[q.Resource.Name], q, nil); denies != nil {
-		return nil, denies
-	}
-	for at := p.longest(q.Resource.Name); at >= 0; at = p.prefixes[at].within {
-		if allows, denies = first(p.prefixes[at].rules, q, allows); denies != nil {
-			return nil, denies
-		}
-	}
-	return first(p.everything, q, allows)
+func (g *grants) find(q *Query) (allows, denies *ACL) {
+	g.anyCovering(q.Resource.Name, func(rules []rule) bool {
+		allows, denies = first(rules, q, allows)
+		return denies != nil
+	})
+	return allows, denies
 }
 
 func first(rules []rule, q *Query, allows *ACL) (*ACL, *ACL) {
@@ -130,19 +126,18 @@ func (a *Policy) DecideAny(q *Query) Decision {
 	var allowed []*ACL
 	denied := map[Pattern]map[string]bool{Literal: {}, Prefixed: {}}
 	for _, w := range [...]principalKey{{q.Principal.Type, q.Principal.Name}, wildcardKey} {
-		g := a.Index.of[w]
+		g := a.Index.grantsOf(w, q.Resource.Type)
 		if g == nil {
 			continue
 		}
-		for r := range g.on[q.Resource.Type].rules() {
+		for _, r := range g.naming(q) {
 			switch {
-			case r.acl.Operation != q.Operation && r.acl.Operation != AllOperations || !r.host.has(q.Host):
-			case r.acl.Does == Allow:
-				allowed = append(allowed, r.acl)
-			case r.acl.Pattern == Literal && r.acl.Name == Wildcard:
-				return Decision{false, MatchingACL, r.acl}
+			case r.Does == Allow:
+				allowed = append(allowed, r)
+			case r.Pattern == Literal && r.Name == Wildcard:
+				return Decision{false, MatchingACL, r}
 			default:
-				denied[r.acl.Pattern][r.acl.Name] = true
+				denied[r.Pattern][r.Name] = true
 			}
 		}
 	}

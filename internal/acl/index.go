@@ -2,18 +2,18 @@ package acl
 
 import (
 	"cmp"
-	"iter"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
+
+	"tidemark/internal/immutable"
 )
 
-// Index is an immutable ACL lookup structure whose cost grows logarithmically with the number of
-// ACLs.
+// Index is an immutable ACL lookup structure. The cost of a lookup or an update grows logarithmically with the
+// number of ACLs. The zero value is empty.
 type Index struct {
-	of      map[principalKey]*grants
-	covered [User + 1]patterns // patterns of all principals' ACLs, without rules
+	of      [User + 1]immutable.Map[principalKey, *grants] // by resource type
+	covered [User + 1]patterns[int]                        // counts the ACLs of all principals
 	acls    int
 }
 
@@ -22,21 +22,8 @@ type principalKey struct{ kind, name string }
 
 var wildcardKey = principalKey{"User", "*"}
 
-// grants holds one principal's ACLs by resource type.
-type grants struct{ on [User + 1]patterns }
-
-// patterns are the ACLs of one type of resource, by what they cover.
-type patterns struct {
-	everything []rule
-	literal    map[string][]rule
-	prefixes   []prefix // sorted
-}
-
-type prefix struct {
-	text   string
-	within int // the longest other prefix that this one begins with; -1: none
-	rules  []rule
-}
+// grants holds one principal's ACLs for one resource type. The rules of a pattern are in the order of Compare.
+type grants struct{ patterns[[]rule] }
 
 // rule is a compiled ACL.
 type rule struct {
@@ -54,34 +41,65 @@ type hosts struct {
 func (h hosts) has(a netip.Addr) bool { return h.all || h.network.IsValid() && h.network.Contains(a) }
 
 // NewIndex indexes ACLs. Their order does not matter.
-func NewIndex(acls []ACL) *Index {
+func NewIndex(acls []ACL) *Index { return new(Index).Update(nil, acls) }
+
+// Update returns an index without the removed ACLs, which x must have, and with the added ones.
+func (x *Index) Update(removed, added []ACL) *Index {
+	next := *x
+	next.acls += len(added) - len(removed)
+	next.edit(removed, func(rules []rule, acls []ACL) []rule {
+		return slices.DeleteFunc(rules, func(r rule) bool {
+			match := len(acls) > 0 && *r.acl == acls[0]
+			if match {
+				acls = acls[1:]
+			}
+			return match
+		})
+	})
+	next.edit(added, func(rules []rule, acls []ACL) []rule {
+		for _, a := range acls {
+			rules = append(rules, rule{a.impliedOperations(), hostsOf(a.Host), &a})
+		}
+		slices.SortFunc(rules, func(a, b rule) int { return a.acl.Compare(*b.acl) }) // invariant 1
+		return rules
+	})
+	return &next
+}
+
+// edit calls change once for each principal and pattern, with a copy of its rules and its sorted part of acls.
+func (x *Index) edit(acls []ACL, change func([]rule, []ACL) []rule) {
 	acls = slices.Clone(acls)
-	slices.SortFunc(acls, ACL.Compare) // the same rule decides on every node
-	x := &Index{of: map[principalKey]*grants{}, acls: len(acls)}
-	for i := range acls {
-		a := &acls[i]
-		if a.Type <= AnyType || a.Type > User {
-			continue // unknown resource type
+	slices.SortFunc(acls, ACL.Compare)
+	for len(acls) > 0 {
+		a, n := &acls[0], 1
+		for n < len(acls) && acls[n].Resource == a.Resource && acls[n].Pattern == a.Pattern && acls[n].Principal == a.Principal {
+			n++
 		}
-		kind, name, _ := strings.Cut(a.Principal, ":")
-		g := x.of[principalKey{kind, name}]
-		if g == nil {
-			g = &grants{}
-			x.of[principalKey{kind, name}] = g
+		if a.Type > AnyType && a.Type <= User && (a.Pattern == Literal || a.Pattern == Prefixed) { // invariant 2
+			x.editPattern(acls[:n], change)
 		}
-		r := rule{a.impliedOperations(), hostsOf(a.Host), a}
-		g.on[a.Type].add(a, r)
-		x.covered[a.Type].add(a)
+		acls = acls[n:]
 	}
-	for _, g := range x.of {
-		for t := range g.on {
-			g.on[t].link()
-		}
+}
+
+func (x *Index) editPattern(acls []ACL, change func([]rule, []ACL) []rule) {
+	a := &acls[0]
+	kind, name, _ := strings.Cut(a.Principal, ":")
+	who, of, covered := principalKey{kind, name}, &x.of[a.Type], &x.covered[a.Type]
+	var g grants
+	if old := of.Get(who); old != nil {
+		g = *old
 	}
-	for t := range x.covered {
-		x.covered[t].link()
+	before := g.get(a.Pattern, a.Name)
+	after := change(slices.Clone(before), acls)
+	g.set(a.Pattern, a.Name, after, len(after) == 0)
+	if g.literal.Len()+g.prefixed.Len() == 0 {
+		*of = of.Without(who)
+	} else {
+		*of = of.With(who, &g)
 	}
-	return x
+	count := covered.get(a.Pattern, a.Name) + len(after) - len(before)
+	covered.set(a.Pattern, a.Name, count, count == 0)
 }
 
 // Len is the number of ACLs.
@@ -130,77 +148,25 @@ func hostsOf(text string) hosts {
 	return hosts{network: netip.PrefixFrom(a, a.BitLen())}
 }
 
-// add takes ACLs in the order of Compare.
-func (p *patterns) add(a *ACL, r ...rule) {
-	switch {
-	case a.Pattern == Prefixed:
-		if n := len(p.prefixes); n == 0 || p.prefixes[n-1].text != a.Name {
-			p.prefixes = append(p.prefixes, prefix{text: a.Name})
-		}
-		last := &p.prefixes[len(p.prefixes)-1]
-		last.rules = append(last.rules, r...)
-	case a.Pattern != Literal:
-	default:
-		if p.literal == nil {
-			p.literal = map[string][]rule{}
-		}
-		p.literal[a.Name] = append(p.literal[a.Name], r...)
-		if a.Name == Wildcard {
-			p.everything = p.literal[a.Name]
-		}
-	}
-}
-
-// link notes which prefixes begin with which others.
-func (p *patterns) link() {
-	for i := range p.prefixes {
-		at := i - 1
-		for at >= 0 && !strings.HasPrefix(p.prefixes[i].text, p.prefixes[at].text) {
-			at = p.prefixes[at].within
-		}
-		p.prefixes[i].within = at
-	}
-}
-
-// longest finds the longest prefix that a name begins with; the shorter ones follow by
-// within. -1 is none.
-func (p *patterns) longest(name string) int {
-	at, same := slices.BinarySearchFunc(p.prefixes, name, func(x prefix, name string) int { return strings.Compare(x.text, name) })
-	if !same {
-		at--
-	}
-	// Every indexed prefix of name is also a prefix of the last entry that sorts at or before name.
-	for at >= 0 && !strings.HasPrefix(name, p.prefixes[at].text) {
-		at = p.prefixes[at].within
-	}
-	return at
-}
-
-// cover reports whether there is a pattern for the name.
-func (p *patterns) cover(name string) bool {
-	if _, ok := p.literal[name]; ok {
-		return true
-	}
-	_, all := p.literal[Wildcard]
-	return all || p.longest(name) >= 0
-}
-
-// rules are all of them, in the order of names.
-func (p *patterns) rules() iter.Seq[*rule] {
-	return func(yield func(*rule) bool) {
-		for _, name := range slices.Sorted(maps.Keys(p.literal)) {
-			for i := range p.literal[name] {
-				if !yield(&p.literal[name][i]) {
-					return
-				}
-			}
-		}
-		for _, x := range p.prefixes {
-			for i := range x.rules {
-				if !yield(&x.rules[i]) {
-					return
+// naming returns the ACLs that name the query's operation, or all operations, for its host: literal ones first, by name.
+func (g *grants) naming(q *Query) (out []*ACL) {
+	for _, m := range [...]immutable.Map[string, []rule]{g.literal, g.prefixed} {
+		for _, rules := range m.All() {
+			for _, r := range rules {
+				if (r.acl.Operation == q.Operation || r.acl.Operation == AllOperations) && r.host.has(q.Host) {
+					out = append(out, r.acl)
 				}
 			}
 		}
 	}
+	slices.SortFunc(out, func(a, b *ACL) int { return cmp.Or(cmp.Compare(a.Pattern, b.Pattern), a.Compare(*b)) })
+	return out
+}
+
+// grantsOf returns nil if the principal has no ACL for the resource type.
+func (x *Index) grantsOf(who principalKey, t ResourceType) *grants {
+	if t <= AnyType || t > User {
+		return nil
+	}
+	return x.of[t].Get(who)
 }

@@ -153,7 +153,7 @@ func listingCost(msg kmsg.Request, img *metadata.Image) int64 { // flat switch
 		}
 		return n
 	case *kmsg.DescribeACLsRequest:
-		entries = len(img.ACLs)
+		entries = img.ACLs.Len()
 	case *kmsg.OffsetFetchRequest:
 		if fetchesAllOffsets(r) { // a consumer names its partitions; see ordinaryItems
 			return ordinaryBytes

@@ -181,11 +181,8 @@ func scramApplied(img *metadata.Image, asked *kmsg.AlterUserSCRAMCredentialsRequ
 
 // knownACLs counts how many of the given ACLs are in img.
 func knownACLs(img *metadata.Image, asked map[acl.ACL]bool) (n int) {
-	if len(asked) == 0 {
-		return 0
-	}
-	for _, r := range img.ACLs {
-		if asked[acl.Stored(r)] {
+	for a := range asked {
+		if a.In(img) {
 			n++
 		}
 	}

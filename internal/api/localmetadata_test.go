@@ -48,7 +48,7 @@ func TestResponseWaitsForLocalMetadata(t *testing.T) {
 	rule := acl.ACL{Resource: acl.Resource{Type: acl.Topic, Name: "t"}, Pattern: acl.Literal, Principal: "User:a", Host: "*",
 		Operation: acl.Read, Does: acl.Allow}
 	ruled := metadata.Empty()
-	ruled.ACLs[id] = rule.Record(id)
+	ruled.ACLs = ruled.ACLs.With(rule.Record(id))
 	allow := &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:a", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow}}}

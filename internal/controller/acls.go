@@ -30,14 +30,11 @@ type DeletedACLs struct {
 
 // decideCreateACLs stores no ACL twice: adding one again succeeds and changes nothing.
 func (c *Core) decideCreateACLs(t *step, r *CreateACLs) *CreateACLsResponse {
-	known := make(map[acl.ACL]bool, len(t.img.ACLs))
-	for _, old := range t.img.ACLs {
-		known[acl.Stored(old)] = true
-	}
+	known := map[acl.ACL]bool{}
 	resp := &CreateACLsResponse{}
 	for _, a := range r.ACLs {
 		res := checkACL(t.img, a)
-		if !res.Failed() && !known[a] {
+		if !res.Failed() && !known[a] && !a.In(t.img) {
 			known[a] = true
 			t.emit(a.Record(unusedID(t)))
 		}
@@ -48,7 +45,7 @@ func (c *Core) decideCreateACLs(t *step, r *CreateACLs) *CreateACLsResponse {
 
 func unusedID(t *step) model.UUID {
 	for {
-		if id := t.env.NewID(); t.img.ACLs[id] == nil && !id.IsReserved() {
+		if id := t.env.NewID(); t.img.ACLs.Get(id) == nil && !id.IsReserved() {
 			return id
 		}
 	}
@@ -78,17 +75,27 @@ type storedACL struct {
 	acl.ACL
 }
 
-func storedACLs(img *metadata.Image) []storedACL {
-	all := make([]storedACL, 0, len(img.ACLs))
-	for id, old := range img.ACLs {
-		all = append(all, storedACL{id, acl.Stored(old)})
+// candidateACLs returns the sorted ACLs that the filters may match.
+func candidateACLs(img *metadata.Image, filters []acl.Filter) (all []storedACL) {
+	names, anyName := map[string]bool{}, false
+	for _, f := range filters {
+		if f.Name == nil || f.Pattern == acl.Matching {
+			anyName = true
+		} else {
+			names[*f.Name] = true
+		}
+	}
+	for id, old := range img.ACLs.All() {
+		if a := acl.Stored(old); (anyName || names[a.Name]) && (len(filters) != 1 || filters[0].Matches(&a)) {
+			all = append(all, storedACL{id, a})
+		}
 	}
 	slices.SortFunc(all, func(a, b storedACL) int { return cmp.Or(a.Compare(b.ACL), a.id.Compare(b.id)) })
 	return all
 }
 
 func (c *Core) decideDeleteACLs(t *step, r *DeleteACLs) *DeleteACLsResponse {
-	all := storedACLs(t.img)
+	all := candidateACLs(t.img, r.Filters)
 	named := map[string][]storedACL{} // by resource: tools name each ACL that they remove
 	if len(r.Filters) > 1 {
 		for _, a := range all {
@@ -109,7 +116,7 @@ func (c *Core) decideDeleteACLs(t *step, r *DeleteACLs) *DeleteACLsResponse {
 		}
 		if compared += len(among); compared > comparedMax {
 			return refuseDeleteACLs(r, "%d filters are too many to match against %d ACLs: specify resource names, or split the request",
-				len(r.Filters), len(all))
+				len(r.Filters), t.img.ACLs.Len())
 		}
 		for j := range among {
 			if f.Matches(&among[j].ACL) {

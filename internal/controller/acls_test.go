@@ -53,7 +53,7 @@ func TestCreateACLs(t *testing.T) {
 			t.Errorf("%v: %v, want %s", tc.acl, got, tc.want)
 		}
 	}
-	if len(s.img.ACLs) != 2 {
+	if s.img.ACLs.Len() != 2 {
 		t.Errorf("stored %v", s.img.ACLs)
 	}
 	s = atLevel(levelNetworks)
@@ -73,18 +73,18 @@ func TestDeleteACLs(t *testing.T) {
 	remove := func(f ...acl.Filter) []DeletedACLs {
 		return s.decide(&DeleteACLs{Filters: f}).(*DeleteACLsResponse).Filters
 	}
-	if got := remove(acl.Any); !got[0].Failed() || len(s.img.ACLs) != len(all) {
-		t.Errorf("more than one batch: %v, left %d", got[0].Result, len(s.img.ACLs))
+	if got := remove(acl.Any); !got[0].Failed() || s.img.ACLs.Len() != len(all) {
+		t.Errorf("more than one batch: %v, left %d", got[0].Result, s.img.ACLs.Len())
 	}
 	name, unknown := "t7", acl.Any
 	one := acl.Any
 	one.Name, unknown.Operation = &name, 0
 	got := remove(one, one, unknown)
-	if len(got[0].ACLs) != 1 || got[0].ACLs[0] != all[7] || len(got[1].ACLs) != 1 || !got[2].Failed() || len(s.img.ACLs) != maxRecords {
-		t.Errorf("%v, left %d", got, len(s.img.ACLs))
+	if len(got[0].ACLs) != 1 || got[0].ACLs[0] != all[7] || len(got[1].ACLs) != 1 || !got[2].Failed() || s.img.ACLs.Len() != maxRecords {
+		t.Errorf("%v, left %d", got, s.img.ACLs.Len())
 	}
-	if got := remove(acl.Any); len(got[0].ACLs) != maxRecords || len(s.img.ACLs) != 0 {
-		t.Errorf("%v, left %d", got[0].Result, len(s.img.ACLs))
+	if got := remove(acl.Any); len(got[0].ACLs) != maxRecords || s.img.ACLs.Len() != 0 {
+		t.Errorf("%v, left %d", got[0].Result, s.img.ACLs.Len())
 	}
 }
 
@@ -105,8 +105,8 @@ func TestManyFiltersAtOnce(t *testing.T) {
 	for what, f := range map[string]acl.Filter{"everything": every,
 		"nothing": {Type: acl.Group, Pattern: acl.Matching, Operation: acl.AnyOperation, Does: acl.AnyPermission}} {
 		got := s.decide(&DeleteACLs{Filters: slices.Repeat([]acl.Filter{f}, 10_000)}).(*DeleteACLsResponse).Filters
-		if len(got) != 10_000 || got[0].Code != InvalidRequest || got[9999].Code != InvalidRequest || len(s.img.ACLs) != 2000 {
-			t.Errorf("10,000 filters that find %s: %d answers, %v, %d ACLs are left", what, len(got), got[0].Result, len(s.img.ACLs))
+		if len(got) != 10_000 || got[0].Code != InvalidRequest || got[9999].Code != InvalidRequest || s.img.ACLs.Len() != 2000 {
+			t.Errorf("10,000 filters that find %s: %d answers, %v, %d ACLs are left", what, len(got), got[0].Result, s.img.ACLs.Len())
 		}
 	}
 	for i, r := range s.decide(&DeleteACLs{Filters: named}).(*DeleteACLsResponse).Filters {
@@ -114,7 +114,7 @@ func TestManyFiltersAtOnce(t *testing.T) {
 			t.Fatalf("filter %d: %+v", i, r)
 		}
 	}
-	if len(s.img.ACLs) != 0 {
-		t.Errorf("%d ACLs are left", len(s.img.ACLs))
+	if s.img.ACLs.Len() != 0 {
+		t.Errorf("%d ACLs are left", s.img.ACLs.Len())
 	}
 }

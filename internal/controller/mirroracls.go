@@ -32,7 +32,7 @@ func recordUnownedACLs(t *step, m mirror.Mirror) {
 		return
 	}
 	owned, unowned := mirror.OwnedACLs(m.Name).Read(t.img.Configs[mirror.Resource()]), map[string]bool{mirror.CompleteBaseline: true}
-	for _, stored := range t.img.ACLs {
+	for _, stored := range t.img.ACLs.All() {
 		if id := mirror.Fingerprint(m.SourceClusterID, acl.Stored(stored)); !owned[id] {
 			unowned[id] = true
 		}

@@ -138,12 +138,12 @@ func TestRevertRemovesOnlyLaterACLs(t *testing.T) {
 		s.send(mirror.Request{Action: mirror.Revert, ACLs: ids[:2],
 			Topics: []mirror.TopicRequest{{Name: "t", PromotionEpoch: s.state().PromotionEpoch}}}, OK)
 	}
-	for _, stored := range s.img.ACLs {
+	for _, stored := range s.img.ACLs.All() {
 		if acl.Stored(stored) == reads("User:drill", "t") {
 			t.Error("the drill's ACL stays")
 		}
 	}
-	if len(s.img.ACLs) != 2 {
-		t.Errorf("%d ACLs stay", len(s.img.ACLs))
+	if s.img.ACLs.Len() != 2 {
+		t.Errorf("%d ACLs stay", s.img.ACLs.Len())
 	}
 }

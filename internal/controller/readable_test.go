@@ -122,7 +122,7 @@ func TestRepairMetadata(t *testing.T) {
 	// A value that changed after it was saved stays, and so does an ACL without consent.
 	s.take([]metadata.Record{configRecord(group, "k", new(long+"y"))})
 	ids, left := repair(RepairMetadata{Remove: saved})
-	if got := strings.Join(left, "|"); got != `config "k" of |the ACL that d|the registrati` || len(s.img.ACLs) != 1 {
+	if got := strings.Join(left, "|"); got != `config "k" of |the ACL that d|the registrati` || s.img.ACLs.Len() != 1 {
 		t.Fatal(got)
 	}
 	if _, left = repair(RepairMetadata{Remove: ids, ACLs: true}); len(left) != 1 || len(s.img.Unreadable()) != 1 {

@@ -72,7 +72,7 @@ var subjects = []subject{
 		"node": 5, "ops": 5,
 	}},
 	{"Shared", "Values and small functions", map[string]int{
-		"beat": 0, "invariants": 0, "legible": 0, "model": 0, "setting": 0,
+		"beat": 0, "immutable": 0, "invariants": 0, "legible": 0, "model": 0, "setting": 0,
 	}},
 	{"Tests", "The repository's rules, and the simulator", map[string]int{
 		"lint": 6, "sim": 6,

@@ -163,7 +163,7 @@ func (d *Delta) replay(r Record) error { // flat switch
 	case *RemoveUserScramCredentialRecord:
 		delete(d.scram(), ScramKey{r.Name, r.Mechanism})
 	case *AccessControlEntryRecord:
-		d.acls()[r.ID] = r
+		d.setACLs(d.img.ACLs.With(r))
 	case *RemoveAccessControlEntryRecord:
 		return d.removeACL(r)
 	case *DelegationTokenRecord:

@@ -3,8 +3,6 @@ package metadata
 import (
 	"fmt"
 	"maps"
-
-	"tidemark/internal/model"
 )
 
 func (d *Delta) scram() map[ScramKey]*UserScramCredentialRecord {
@@ -14,12 +12,7 @@ func (d *Delta) scram() map[ScramKey]*UserScramCredentialRecord {
 	return d.img.ScramCredentials
 }
 
-func (d *Delta) acls() map[model.UUID]*AccessControlEntryRecord {
-	if !d.copied.acls {
-		d.img.ACLs, d.copied.acls = maps.Clone(d.img.ACLs), true
-	}
-	return d.img.ACLs
-}
+func (d *Delta) setACLs(next ACLs) { d.img.ACLs, d.copied.acls = next, true }
 
 func (d *Delta) tokens() map[string]*DelegationTokenRecord {
 	if !d.copied.tokens {
@@ -29,10 +22,10 @@ func (d *Delta) tokens() map[string]*DelegationTokenRecord {
 }
 
 func (d *Delta) removeACL(r *RemoveAccessControlEntryRecord) error {
-	if d.img.ACLs[r.ID] == nil {
+	if d.img.ACLs.Get(r.ID) == nil {
 		return fmt.Errorf("%w: ACL %v", ErrUnknownEntry, r.ID)
 	}
-	delete(d.acls(), r.ID)
+	d.setACLs(d.img.ACLs.Without(r.ID))
 	return nil
 }
 

@@ -29,7 +29,7 @@ func Between(old, next *Image) *Delta {
 	// entries are new ones, it does.
 	d.copied.quotas = !maps.Equal(old.ClientQuotas, next.ClientQuotas)
 	d.copied.scram = !maps.Equal(old.ScramCredentials, next.ScramCredentials)
-	d.copied.acls = !maps.Equal(old.ACLs, next.ACLs)
+	d.copied.acls = len(next.ACLs.Minus(old.ACLs)) > 0 || next.ACLs.Len() != old.ACLs.Len()
 	d.copied.tokens = !maps.Equal(old.Tokens, next.Tokens)
 	d.changed, d.deleted = d.compareTopics()
 	return d

@@ -29,7 +29,7 @@ type Image struct {
 
 	ClientQuotas     map[string]*ClientQuota // by QuotaKey
 	ScramCredentials map[ScramKey]*UserScramCredentialRecord
-	ACLs             map[model.UUID]*AccessControlEntryRecord
+	ACLs             ACLs
 	Tokens           map[string]*DelegationTokenRecord // by token id
 }
 
@@ -128,7 +128,6 @@ func Empty() *Image {
 		Configs:          map[Resource]map[string]string{},
 		ClientQuotas:     map[string]*ClientQuota{},
 		ScramCredentials: map[ScramKey]*UserScramCredentialRecord{},
-		ACLs:             map[model.UUID]*AccessControlEntryRecord{},
 		Tokens:           map[string]*DelegationTokenRecord{},
 	}
 }

@@ -160,8 +160,9 @@ func (s *snapshot) quotas(i *Image) {
 }
 
 func (s *snapshot) security(i *Image) {
-	for _, id := range slices.SortedFunc(maps.Keys(i.ACLs), model.UUID.Compare) {
-		s.add(i.ACLs[id])
+	acls := maps.Collect(i.ACLs.All())
+	for _, id := range slices.SortedFunc(maps.Keys(acls), model.UUID.Compare) {
+		s.add(acls[id])
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(i.ScramCredentials), ScramKey.compare) {
 		s.add(i.ScramCredentials[key])

@@ -44,7 +44,7 @@ func (i *Image) Unreadable() (out []Unreadable) {
 			}
 		}
 	}
-	for _, r := range i.ACLs {
+	for _, r := range i.ACLs.All() {
 		check(r)
 	}
 	for _, r := range i.ScramCredentials {

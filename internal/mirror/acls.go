@@ -139,7 +139,7 @@ func ACLsSincePromotion(img *metadata.Image, m Mirror) map[model.UUID]acl.ACL {
 	if !slices.Contains(baseline, CompleteBaseline) {
 		return nil
 	}
-	for id, stored := range img.ACLs {
+	for id, stored := range img.ACLs.All() {
 		a := acl.Stored(stored)
 		if _, known := slices.BinarySearch(baseline, Fingerprint(m.SourceClusterID, a)); !known {
 			added[id] = a

@@ -52,7 +52,7 @@ func describeACLs(req *kmsg.DescribeACLsRequest, view api.ClusterView) *kmsg.Des
 			"resource type, pattern type, operation or permission type.")
 		return out
 	}
-	found := slices.DeleteFunc(stored(view.Image().ACLs), func(a acl.ACL) bool { return !f.Matches(&a) })
+	found := matching(view.Image(), f)
 	slices.SortFunc(found, acl.ACL.Compare)
 	for i, a := range found {
 		if i == 0 || a.Resource != found[i-1].Resource || a.Pattern != found[i-1].Pattern {

@@ -2,7 +2,6 @@ package security
 
 import (
 	"log/slog"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/diagnosis/denials"
 	"tidemark/internal/metadata"
-	"tidemark/internal/model"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -26,16 +24,14 @@ type Authorizer struct {
 	rules acl.Policy // without ACLs
 	audit audit
 	now   atomic.Pointer[policy]
-	mu    sync.Mutex // held while the ACL index is rebuilt
+	mu    sync.Mutex // held while the ACL index is updated
 }
 
-// policy is the ACL index for one version of the metadata's ACL map.
+// policy is the ACL index for one version of the metadata's ACLs.
 type policy struct {
 	acl.Policy
-	of acls
+	of metadata.ACLs
 }
-
-type acls = map[model.UUID]*metadata.AccessControlEntryRecord
 
 // NewAuthorizer returns an Authorizer that writes its audit log to log.
 func NewAuthorizer(view api.ClusterView, superUsers []acl.Principal, allowIfNone bool, log *slog.Logger) *Authorizer {
@@ -44,6 +40,8 @@ func NewAuthorizer(view api.ClusterView, superUsers []acl.Principal, allowIfNone
 	for _, p := range superUsers {
 		z.rules.SuperUsers[p] = true
 	}
+	z.rules.Index = acl.NewIndex(nil)
+	z.now.Store(&policy{Policy: z.rules})
 	return z
 }
 
@@ -75,30 +73,36 @@ func (z *Authorizer) AllowsAny(a *api.Action) bool {
 	return d.Allowed
 }
 
-// policy returns the current policy, rebuilding the index on first use after an ACL change.
-// Images share one immutable map until ACLs change, so comparing map identity is enough.
+// policy returns the current policy. The first use after an ACL change applies that change to the index.
 func (z *Authorizer) policy() *policy {
-	acls := z.view.Image().ACLs
-	if now := z.now.Load(); now != nil && same(now.of, acls) {
+	if now := z.now.Load(); now.of == z.view.Image().ACLs {
 		return now
 	}
 	z.mu.Lock()
 	defer z.mu.Unlock()
-	if now := z.now.Load(); now != nil && same(now.of, acls) {
-		return now
+	old, acls := z.now.Load(), z.view.Image().ACLs
+	if old.of == acls {
+		return old
 	}
 	now := &policy{z.rules, acls}
-	now.Index = acl.NewIndex(stored(acls))
+	now.Index = old.Index.Update(stored(old.of.Minus(acls)), stored(acls.Minus(old.of)))
 	z.now.Store(now)
 	return now
 }
 
 // IndexOf indexes the ACLs of an image.
-func IndexOf(img *metadata.Image) *acl.Index { return acl.NewIndex(stored(img.ACLs)) }
+func IndexOf(img *metadata.Image) *acl.Index { return acl.NewIndex(matching(img, acl.Any)) }
 
-func same(a, b acls) bool { return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() }
+func matching(img *metadata.Image, f acl.Filter) (out []acl.ACL) {
+	for _, r := range img.ACLs.All() {
+		if a := acl.Stored(r); f.Matches(&a) {
+			out = append(out, a)
+		}
+	}
+	return out
+}
 
-func stored(all acls) []acl.ACL {
+func stored(all []*metadata.AccessControlEntryRecord) []acl.ACL {
 	out := make([]acl.ACL, 0, len(all))
 	for _, r := range all {
 		out = append(out, acl.Stored(r))

@@ -40,7 +40,7 @@ func (h history) cause(q *acl.Query, s *series) (report.DenialCause, change) {
 	}
 	covers.Name = &q.Resource.Name // only a wildcard closes all resources of a type
 	var first *change
-	for _, r := range h.acls {
+	for _, r := range h.acls.All() {
 		if a := acl.Stored(r); covers.Matches(&a) {
 			// One that was created after the denials began is a repair.
 			if c := h.creation(a); c.at.Sub(s.first) <= changeLag && (first == nil || older(c, *first)) {

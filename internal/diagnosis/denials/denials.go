@@ -15,7 +15,6 @@ import (
 	"tidemark/internal/acl"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
-	"tidemark/internal/model"
 )
 
 const (
@@ -29,7 +28,7 @@ const (
 	nameMax                 = 255
 )
 
-type acls = map[model.UUID]*metadata.AccessControlEntryRecord
+type acls = metadata.ACLs
 
 // Log is safe for concurrent use. A nil Log reports nothing.
 type Log struct {
@@ -92,15 +91,11 @@ func (l *Log) SetACLs(current acls, live bool, now time.Time) {
 	previous, changes := l.acls, slices.Clone(l.changes)
 	l.mu.Unlock()
 	if live {
-		for id, r := range previous {
-			if current[id] == nil {
-				changes = append(changes, change{acl.Stored(r), now, true})
-			}
+		for _, r := range previous.Minus(current) {
+			changes = append(changes, change{acl.Stored(r), now, true})
 		}
-		for id, r := range current {
-			if previous[id] == nil {
-				changes = append(changes, change{acl.Stored(r), now, false})
-			}
+		for _, r := range current.Minus(previous) {
+			changes = append(changes, change{acl.Stored(r), now, false})
 		}
 	}
 	l.mu.Lock()

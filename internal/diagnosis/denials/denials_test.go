@@ -2,7 +2,6 @@ package denials
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
 	"testing"
 	"time"
@@ -46,16 +45,16 @@ func TestCause(t *testing.T) {
 	} {
 		l, current, ids := New(c.allowIfNone), acls{}, map[acl.ACL]model.UUID{}
 		for i, step := range c.toggles {
-			if current = maps.Clone(current); current[ids[step.acl]] != nil {
-				delete(current, ids[step.acl])
+			if current.Get(ids[step.acl]) != nil {
+				current = current.Without(ids[step.acl])
 			} else {
 				ids[step.acl] = model.UUID{byte(i + 1)}
-				current[ids[step.acl]] = step.acl.Record(ids[step.acl])
+				current = current.With(step.acl.Record(ids[step.acl]))
 			}
 			l.SetACLs(current, step.secondsBefore > 0, start.Add(-time.Duration(step.secondsBefore)*time.Second))
 		}
 		var all []acl.ACL
-		for _, r := range current {
+		for _, r := range current.All() {
 			all = append(all, acl.Stored(r))
 		}
 		decision := (&acl.Policy{Index: acl.NewIndex(all), AllowIfNone: c.allowIfNone}).Decide(&write)

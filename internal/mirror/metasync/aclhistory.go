@@ -84,7 +84,7 @@ func (r *round) claimSharedGrants(img *metadata.Image, moved []string, owned map
 		}
 	}
 	inSource, taken := setOf(source), ownedByOthers(img, r.name)
-	for _, stored := range img.ACLs {
+	for _, stored := range img.ACLs.All() {
 		a := acl.Stored(stored)
 		id := mirror.Fingerprint(r.sourceID, a)
 		shared := a.Does == acl.Allow && inSource[a] && !owned[id] && !taken[a]
@@ -142,7 +142,7 @@ func (s *Service) undecidedGrants(ctx context.Context, source Cluster, promoted 
 		topics = append(topics, t.Topic)
 	}
 	inSource, recorded := setOf(theirs), slices.Sorted(slices.Values(promoted.ACLBaseline))
-	for _, stored := range s.cfg.Image().ACLs {
+	for _, stored := range s.cfg.Image().ACLs.All() {
 		a := acl.Stored(stored)
 		_, copied := slices.BinarySearch(recorded, mirror.Fingerprint(s.cfg.ClusterID, a))
 		if a.Does == acl.Allow && !inSource[a] && !copied && wantsACL(a, topics, nil, selection.groups.selects) {
@@ -161,7 +161,7 @@ func ownedByOthers(img *metadata.Image, name string) map[acl.ACL]bool {
 			continue
 		}
 		owned := mirror.OwnedACLs(m.Name).Read(img.Configs[mirror.Resource()])
-		for _, stored := range img.ACLs {
+		for _, stored := range img.ACLs.All() {
 			if a := acl.Stored(stored); owned[mirror.Fingerprint(m.SourceClusterID, a)] {
 				taken[a] = true
 			}

@@ -56,7 +56,7 @@ func TestSharedGrantsAreOwned(t *testing.T) {
 	} {
 		s := newStory(t)
 		s.topic("moved", mirror.Promoted, 1)
-		s.img.ACLs[model.UUID{1}] = c.a.Record(model.UUID{1})
+		s.img.ACLs = s.img.ACLs.With(c.a.Record(model.UUID{1}))
 		r, _ := s.worker.newRound()
 		owned := map[string]bool{}
 		r.claimSharedGrants(s.img, nil, owned, []acl.ACL{c.a}, func(acl.ACL) bool { return true })

@@ -243,7 +243,7 @@ func newStory(t *testing.T) *story {
 	s := &story{T: t, source: newFakeCluster(t, "source"), local: newFakeCluster(t, "local"), img: metadata.Empty(),
 		mirror: mirror.Mirror{Name: "dr", SourceClusterID: "source",
 			Settings: mirror.Settings{Topics: []string{".*"}, Groups: []string{".*"}}}}
-	s.img.Topics.ByName, s.img.ACLs = map[string]*metadata.Topic{}, map[model.UUID]*metadata.AccessControlEntryRecord{}
+	s.img.Topics.ByName = map[string]*metadata.Topic{}
 	s.img.Configs = map[metadata.Resource]map[string]string{mirror.Resource(): {}}
 	s.restart()
 	t.Cleanup(func() {

@@ -103,7 +103,7 @@ func drillACLs(ctx context.Context, img *metadata.Image, m mirror.Mirror, source
 // ACLs on the cluster could lock out the operator or a broker.
 func administrators(img *metadata.Image) map[string]bool {
 	principals := map[string]bool{}
-	for _, stored := range img.ACLs {
+	for _, stored := range img.ACLs.All() {
 		a := acl.Stored(stored)
 		administers := a.Operation == acl.AllOperations || a.Operation == acl.Alter || a.Operation == acl.ClusterAction
 		if a.Type == acl.Cluster && a.Does == acl.Allow && administers {

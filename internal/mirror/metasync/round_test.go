@@ -40,7 +40,7 @@ func TestDenialsPrecedeTheirTopic(t *testing.T) {
 func TestACLsStayAfterAPromotion(t *testing.T) {
 	s := newStory(t)
 	copied := entry(acl.Allow, "app", acl.Topic, "orders")
-	s.mirror.ACLs, s.img.ACLs[model.UUID{1}] = true, copied.Record(model.UUID{1})
+	s.mirror.ACLs, s.img.ACLs = true, s.img.ACLs.With(copied.Record(model.UUID{1}))
 	s.img.Configs[mirror.Resource()]["tidemark.mirrors.dr.acls.0"] = mirror.Fingerprint("source", copied)
 	s.topic("payments", mirror.Mirroring, 1)
 	s.round("remove User:app")

@@ -107,7 +107,7 @@ func (r *round) syncACLs(ctx context.Context, groups []string) error {
 	maps.Copy(stored, img.Configs[mirror.Resource()])
 	owned := mirror.OwnedACLs(r.name).Read(stored)
 	var local []acl.ACL // from the same image as the fingerprints
-	for _, record := range img.ACLs {
+	for _, record := range img.ACLs.All() {
 		local = append(local, acl.Stored(record))
 	}
 	var topics, promoted []string

@@ -192,7 +192,7 @@ func (c *Coordinator) unknownProducers(open []txn.Observation) (unknown map[mode
 func aclProbes(img *metadata.Image) []string {
 	unnamed := rand.Text()
 	ids := map[string]bool{unnamed: true}
-	for _, a := range img.ACLs {
+	for _, a := range img.ACLs.All() {
 		if acl.ResourceType(a.ResourceType) != acl.TransactionalID {
 			continue
 		}

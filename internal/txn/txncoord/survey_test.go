@@ -91,7 +91,7 @@ func TestOrphanIsAbortedOnlyWithProof(t *testing.T) {
 			img.Topics.ByName[metadata.TransactionStateTopic].Partitions[1].Leader = model.NoBroker
 		},
 		"an ACL hides an id": func(f *fixture, img *metadata.Image) {
-			img.ACLs[model.UUID{1}], f.hidden = &metadata.AccessControlEntryRecord{ResourceType: 5, ResourceName: "secret"}, "secret"
+			img.ACLs, f.hidden = img.ACLs.With(&metadata.AccessControlEntryRecord{ResourceType: 5, ResourceName: "secret"}), "secret"
 		},
 	} {
 		run(t, func(f *fixture) {
