@@ -106,3 +106,27 @@ func TestProducerIDsFailTogether(t *testing.T) {
 		}
 	})
 }
+
+// Clients retry while the controller allocates one block at a time. Each block is used up.
+func TestTenTimesAsManyProducersAsMayWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := &fakeIDs{gate: make(chan struct{})}
+		defer close(source.gate)
+		p := NewProducerIDs(1, func() model.BrokerEpoch { return 1 }, source)
+		ids := map[model.ProducerID]bool{}
+		for range 10 {
+			for range 10*idWaitersMax - len(ids) {
+				p.Next(func(id model.ProducerID, err error) {
+					if err == nil {
+						ids[id] = true
+					}
+				})
+			}
+			source.gate <- struct{}{}
+			synctest.Wait()
+		}
+		if len(ids) != 10*idWaitersMax {
+			t.Errorf("%d producers have an ID after ten blocks", len(ids))
+		}
+	})
+}

@@ -27,13 +27,33 @@ type AuthFailures struct {
 func (f *AuthFailures) Delay(ip netip.Addr, usual time.Duration, now time.Time) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	was := f.by[ip]
+	was, known := f.by[ip]
 	penalty := was.Add(now)
-	if f.by == nil || len(f.by) >= failuresKept {
-		f.by = map[netip.Addr]FailureCount{} // too many addresses: reset all counts
+	if f.by == nil {
+		f.by = map[netip.Addr]FailureCount{}
+	}
+	if !known && len(f.by) >= failuresKept {
+		f.evictLocked(now)
 	}
 	f.by[ip] = was
 	return max(usual, min(usual+penalty, failureDelayMax))
+}
+
+// evictLocked forgets the address with the fewest recent failures in a random sample.
+func (f *AuthFailures) evictLocked(now time.Time) {
+	const sample = 4
+	var victim netip.Addr
+	fewest, seen := 0, 0
+	for ip, c := range f.by {
+		c.Add(now) // applies the decay to this copy
+		if seen == 0 || c.count < fewest {
+			victim, fewest = ip, c.count
+		}
+		if seen++; seen == sample {
+			break
+		}
+	}
+	delete(f.by, victim)
 }
 
 // FailureCount counts the recent authentication failures of one client.

@@ -22,6 +22,7 @@ type listenerState struct {
 	open    int
 	clients fair.Slots[*Conn]
 	rate    quota.Rate
+	left    chan struct{} // signals a free slot; nil until a connection has waited
 }
 
 // IPRates are how many connections addresses may make in a second

@@ -131,6 +131,7 @@ func (c *Conn) claimSlot() error {
 func (g *Gate) claim(c *Conn) (victim *Conn, left <-chan struct{}, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	defer g.wakeLocked()
 	if !g.mu.overflow.pending.Has(c) {
 		return nil, nil, net.ErrClosed
 	}

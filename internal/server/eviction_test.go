@@ -64,7 +64,7 @@ func TestTheLargestHolderWaitsUnderMaxConnections(t *testing.T) {
 		g := s.cfg.Gate
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		return g.mu.left != nil && g.mu.overflow.pending.Len() == 1
+		return g.listenerLocked(s.Listener()).left != nil && g.mu.overflow.pending.Len() == 1
 	})
 	wantOpen(t, broker, clients, 3)
 	_ = clients[0].Close()

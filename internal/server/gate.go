@@ -50,8 +50,7 @@ type Gate struct {
 		limits     GateLimits
 		open       int
 		byIP       map[netip.Addr]int
-		left       chan struct{} // closed when a connection leaves, if somebody waits
-		rate       quota.Rate    // of all that came
+		rate       quota.Rate // of all that came
 		listeners  map[string]*listenerState
 		ips        IPRates
 		rates      map[netip.Addr]*quota.Rate // of addresses that have a limit
@@ -86,11 +85,17 @@ func (g *Gate) SetLimits(limits GateLimits) {
 	g.wakeLocked()
 }
 
-// wakeLocked has everybody who waits for a place look again. The caller holds mu.
+// wakeLocked wakes one waiting connection of each listener that has a free slot. That one wakes the next, so a freed
+// slot does not make all of them search for a victim.
 func (g *Gate) wakeLocked() {
-	if g.mu.left != nil {
-		close(g.mu.left)
-		g.mu.left = nil
+	for name, l := range g.mu.listeners {
+		if l.left == nil || g.contestedLocked(name) != nil && !g.outOfDescriptorsLocked() {
+			continue
+		}
+		select {
+		case l.left <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -143,6 +148,7 @@ func (g *Gate) enter(listener string, ip netip.Addr, stop <-chan struct{}) error
 func (g *Gate) try(listener string, ip netip.Addr) (left <-chan struct{}, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	defer g.wakeLocked()
 	return g.tryLocked(listener, ip)
 }
 
@@ -151,10 +157,11 @@ func (g *Gate) tryLocked(listener string, ip netip.Addr) (left <-chan struct{}, 
 		return nil, fmt.Errorf("%d connections: %w", g.mu.open, errDescriptors)
 	}
 	if g.contestedLocked(listener) != nil {
-		if g.mu.left == nil {
-			g.mu.left = make(chan struct{})
+		l := g.listenerLocked(listener)
+		if l.left == nil {
+			l.left = make(chan struct{}, 1)
 		}
-		return g.mu.left, nil
+		return l.left, nil
 	}
 	return nil, g.countLocked(listener, ip)
 }

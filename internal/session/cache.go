@@ -34,6 +34,10 @@ const (
 // another may take its slot (KIP-227, min.incremental.fetch.session.eviction.ms).
 const evictAfter = 120 * time.Second
 
+// victimSample is how many sessions are considered for a consumer. While the cache is full, each fetch of a consumer
+// without a session tries again, under the lock that all other fetches need.
+const victimSample = 32
+
 // Cache holds the sessions of a broker. Safe for concurrent use.
 type Cache struct {
 	slots int // max.incremental.fetch.session.cache.slots
@@ -174,7 +178,11 @@ func (c *Cache) Add(s *Session, now time.Time) (evicted *Session) {
 func (c *Cache) victim(s *Session, now time.Time) *Session {
 	var idle, best *Session
 	onlyOwn := !s.Follower() && s.Owner == c.mu.consumers.Largest().Owner
-	for _, x := range c.mu.sessions {
+	seen := 0
+	for _, x := range c.mu.sessions { // from a random position
+		if seen++; seen > victimSample && !s.Follower() {
+			break
+		}
 		if idle == nil || older(x.LastFetch(), idle.LastFetch(), x.ID, idle.ID) {
 			idle = x
 		}

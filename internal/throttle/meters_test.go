@@ -85,7 +85,7 @@ func TestManyNames(t *testing.T) {
 		if m.Record(quota.Produce, Client{"alice", "app", "alice"}, 5000) == 0 {
 			t.Fatal("not throttled")
 		}
-		for i := range 2 * countersMax {
+		for i := range 10 * countersMax {
 			m.Record(quota.Produce, Client{"mallory", fmt.Sprint(i), "mallory"}, 1)
 		}
 		if n := len(m.counters); n > countersMax+1 {

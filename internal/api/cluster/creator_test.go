@@ -65,7 +65,7 @@ func TestPendingCreationsLeaveHeadroom(t *testing.T) {
 		to := &slowController{}
 		c := NewCreator(to, true)
 		var names []string
-		for i := range 2 * maxPendingName {
+		for i := range 10 * maxPendingName {
 			names = append(names, fmt.Sprint("job-", i))
 		}
 		c.CreateAsync(names, "User:leaky", nil)

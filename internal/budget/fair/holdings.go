@@ -1,9 +1,6 @@
 package fair
 
-import (
-	"iter"
-	"maps"
-)
+import "iter"
 
 // Holding is how much of a resource one owner has.
 type Holding struct {
@@ -16,32 +13,19 @@ func (h Holding) exceeds(other Holding) bool {
 	return h.Amount > other.Amount || h.Amount == other.Amount && h.Owner < other.Owner
 }
 
-// Holdings counts one resource by owner. The zero value is empty. Even its queries must not run concurrently.
+// Holdings counts one resource by owner. The zero value is empty. It is not safe for concurrent use.
 type Holdings struct {
-	byOwner map[Owner]int64
-	total   int64
-	largest Holding
-	stale   bool // the largest holding has shrunk, so another may be larger
+	known          ranking
+	unknown, total int64
 }
 
-// Add changes the holding of o by n, which may be negative. It takes constant time.
+// Add changes the holding of o by n, which may be negative. It takes logarithmic time at most.
 func (h *Holdings) Add(o Owner, n int64) {
-	if h.byOwner == nil {
-		h.byOwner = map[Owner]int64{}
-	}
-	next := Holding{o, h.byOwner[o] + n}
 	h.total += n
-	if next.Amount == 0 {
-		delete(h.byOwner, o)
+	if o == Unknown {
+		h.unknown += n
 	} else {
-		h.byOwner[o] = next.Amount
-	}
-	switch {
-	case o == Unknown:
-	case next.exceeds(h.largest):
-		h.largest = next
-	case o == h.largest.Owner:
-		h.stale = true
+		h.known.add(o, n)
 	}
 }
 
@@ -49,22 +33,33 @@ func (h *Holdings) Add(o Owner, n int64) {
 func (h *Holdings) Total() int64 { return h.total }
 
 // Of returns the holding of o.
-func (h *Holdings) Of(o Owner) int64 { return h.byOwner[o] }
+func (h *Holdings) Of(o Owner) int64 {
+	if o == Unknown {
+		return h.unknown
+	}
+	return h.known.of(o)
+}
 
-// All yields the holdings in no particular order.
-func (h *Holdings) All() iter.Seq2[Owner, int64] { return maps.All(h.byOwner) }
+// All yields the holdings in no particular order. They must not change meanwhile.
+func (h *Holdings) All() iter.Seq2[Owner, int64] {
+	return func(yield func(Owner, int64) bool) {
+		for _, one := range h.known.heap {
+			if !yield(one.Owner, one.Amount) {
+				return
+			}
+		}
+		if h.unknown != 0 {
+			yield(Unknown, h.unknown)
+		}
+	}
+}
 
 // Largest returns the largest holding of a known owner, or the zero value.
 func (h *Holdings) Largest() Holding {
-	if h.stale {
-		h.largest, h.stale = Holding{}, false
-		for o, n := range h.byOwner {
-			if next := (Holding{o, n}); o != Unknown && next.exceeds(h.largest) {
-				h.largest = next
-			}
-		}
+	if h.known.Len() == 0 || h.known.heap[0].Amount < 0 {
+		return Holding{}
 	}
-	return h.largest
+	return h.known.heap[0]
 }
 
 // Headroom is how far the total may exceed its limit on behalf of o: by half of the largest holding, less what o

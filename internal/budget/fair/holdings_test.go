@@ -2,6 +2,8 @@ package fair
 
 import (
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"strings"
 	"testing"
 )
@@ -47,6 +49,27 @@ func TestManyOwnersStayBounded(t *testing.T) {
 	h.Add("0", -1000)
 	if got := h.Largest(); got != (Holding{"1", 250}) {
 		t.Errorf("the largest after a release: %v", got)
+	}
+}
+
+func TestLargestFollowsRandomChanges(t *testing.T) {
+	var h Holdings
+	r, want := rand.New(rand.NewPCG(1, 2)), map[Owner]int64{}
+	for range 3000 {
+		o, amount := Owner(strings.Repeat("x", r.IntN(40))), r.Int64N(10)
+		h.Add(o, amount-want[o])
+		if want[o] = amount; amount == 0 {
+			delete(want, o)
+		}
+		var largest Holding
+		for o, n := range want {
+			if next := (Holding{o, n}); o != Unknown && next.exceeds(largest) {
+				largest = next
+			}
+		}
+		if h.Largest() != largest || h.Of(o) != amount || !maps.Equal(maps.Collect(h.All()), want) {
+			t.Fatalf("the largest is %v, want %v", h.Largest(), largest)
+		}
 	}
 }
 

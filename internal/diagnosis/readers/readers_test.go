@@ -20,7 +20,7 @@ func got(c *Client, why report.Source, bytes int64, at time.Time) {
 func TestNamesAreBounded(t *testing.T) {
 	now := time.Unix(1_000_000, 0)
 	table := New(func() time.Time { return now })
-	for i := range 3 * clientsMax {
+	for i := range 10 * clientsMax {
 		got(table.Client(Name{ID: fmt.Sprint(i, strings.Repeat("x", 1000)), Rack: "a"}), report.SameRack, 1, now)
 	}
 	if n := len(table.mu.clients); n != clientsMax {
@@ -33,8 +33,8 @@ func TestNamesAreBounded(t *testing.T) {
 	}
 	sums := table.Sums()
 	mine, others := sums[Series{Rack: "a"}][report.SameRack], sums[Series{}][report.SameRack]
-	if mine != clientsMax || others != 2*clientsMax {
-		t.Errorf("%d bytes by name and %d of others, want %d and %d", mine, others, clientsMax, 2*clientsMax)
+	if mine != clientsMax || others != 9*clientsMax {
+		t.Errorf("%d bytes by name and %d of others, want %d and %d", mine, others, clientsMax, 9*clientsMax)
 	}
 	old := table.Client(Name{ID: "0" + strings.Repeat("x", 1000), Rack: "a"})
 	now = now.Add(2 * forgetAfter)
