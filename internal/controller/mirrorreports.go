@@ -36,7 +36,7 @@ func (c *Core) decideMirrorReports(t *step, r *MirrorReports) *Result {
 		case state.Follows(), p.Permit != nil && report.Truncates != nil:
 			applyMirrorReport(t, where, state, p, report)
 		case state.State == mirror.Promoting && report.Takeover != nil && p.Takeover == nil:
-			p.Takeover, p.Permit, p.Truncated = report.Takeover, nil, nil
+			p.Takeover, p.Permit, p.Truncated, p.TruncatedDrill = report.Takeover, nil, nil, false
 			putMirrorPartition(t, where, p)
 			promoting = appendNew(promoting, []string{where.topic.Name})
 		}
@@ -73,6 +73,7 @@ func applyMirrorReport(t *step, where ref, topic mirror.Topic, p mirror.Partitio
 	p.UnprovenBelow = max(p.UnprovenBelow, r.UnprovenBelow)
 	if r.Truncates != nil {
 		p.Truncated, p.UnprovenBelow = r.Truncates, min(p.UnprovenBelow, r.Truncates.From)
+		p.TruncatedDrill = p.Permit.Reverts(*r.Truncates)
 	}
 	if r.Lost != nil {
 		if p.Lost != nil && p.Lost.To <= r.Lost.From {

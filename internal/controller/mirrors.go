@@ -76,6 +76,8 @@ func (c *Core) alterMirror(t *step, r *mirror.Request, out *mirror.Response) Res
 		return changeMirrorTopics(t, m, r, out)
 	case mirror.Delete:
 		return deleteMirror(t, m, out)
+	case mirror.Detach:
+		return detachMirrorTopics(t, m, r, out)
 	}
 	return fail(InvalidRequest, "Unknown mirror action %.40q.", r.Action)
 }
@@ -166,22 +168,56 @@ func deleteMirror(t *step, m mirror.Mirror, out *mirror.Response) Result {
 		}
 	}
 	retireACLs(t, m, topics)
-	remove := func(r metadata.Resource, matches func(name string) bool) {
-		// In reverse, the config that names the mirror goes last, so that a repeated request finds the rest.
-		for _, name := range slices.Backward(slices.Sorted(maps.Keys(t.img.Configs[r]))) {
-			if out.More = out.More || matches(name) && len(t.records) >= maxRecords; matches(name) && !out.More {
-				t.emit(configRecord(r, name, nil))
-			}
-		}
-	}
 	for _, topic := range topics {
-		remove(topicResource(topic), func(name string) bool {
-			return name == mirror.TopicConfig || strings.HasPrefix(name, mirror.PartitionConfigPrefix)
-		})
+		removeConfigs(t, topicResource(topic), isMirrorTopicState, out)
 	}
 	key := mirror.ConfigPrefix + m.Name
-	remove(mirror.Resource(), func(name string) bool { return name == key || strings.HasPrefix(name, key+".") })
+	removeConfigs(t, mirror.Resource(), func(name string) bool { return name == key || strings.HasPrefix(name, key+".") }, out)
 	return Result{}
+}
+
+// detachMirrorTopics makes promoted topics ordinary ones, so that the rest of the mirror can be switched or reverted without them.
+func detachMirrorTopics(t *step, m mirror.Mirror, r *mirror.Request, out *mirror.Response) Result {
+	if len(r.Topics) == 0 {
+		return fail(InvalidRequest, "The %s request lists no topics.", r.Action)
+	}
+	detached := map[string]bool{}
+	for _, topic := range r.Topics {
+		state, mirrored := mirror.TopicOf(t.img, topic.Name)
+		_, fenced := mirror.FenceOf(t.img, topic.Name)
+		switch {
+		case !mirrored: // the request is repeated
+		case state.Mirror != m.Name:
+			return fail(InvalidRequest, "Topic %s does not belong to mirror %s.", topic.Name, m.Name)
+		case fenced:
+			return fail(PolicyViolation, "Cannot detach topic %s during its switch to another cluster.", topic.Name)
+		case state.State != mirror.Promoted:
+			return fail(PolicyViolation, "Cannot detach topic %s: it is %s. Promote it or fail it over first.", topic.Name, state.State)
+		}
+		removeConfigs(t, topicResource(topic.Name), isMirrorTopicState, out)
+		detached[topic.Name] = true
+	}
+	staysPromoted := func(name string) bool {
+		state, _ := mirror.TopicOf(t.img, name)
+		return !detached[name] && !state.Follows()
+	}
+	if !out.More && !slices.ContainsFunc(mirror.Topics(t.img, m.Name), staysPromoted) {
+		putACLRecord(t, mirror.UnownedACLs(m.Name), nil) // or a revert would take the later ACLs for those of a drill
+	}
+	return Result{}
+}
+
+func isMirrorTopicState(config string) bool {
+	return config == mirror.TopicConfig || strings.HasPrefix(config, mirror.PartitionConfigPrefix)
+}
+
+func removeConfigs(t *step, r metadata.Resource, matches func(name string) bool, out *mirror.Response) {
+	// In reverse, the config that names the mirror goes last, so that a repeated request finds the rest.
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(t.img.Configs[r]))) {
+		if out.More = out.More || matches(name) && len(t.records) >= maxRecords; matches(name) && !out.More {
+			t.emit(configRecord(r, name, nil))
+		}
+	}
 }
 
 func checkMirrorPartitions(img *metadata.Image, topic string) Result {

@@ -19,7 +19,7 @@ func checkDuringSwitch(m mirror.Mirror, r *mirror.Request) Result {
 			return fail(PolicyViolation, "The switch of mirror %s was cancelled.", m.Name)
 		}
 		interferes = r.Switch == ""
-	case mirror.Resume, mirror.Revert, mirror.Delete:
+	case mirror.Resume, mirror.Revert, mirror.Delete, mirror.Detach:
 		interferes = true
 	case mirror.Pause:
 		interferes = !r.ValidateOnly // the metadata sync validates a pause
@@ -61,7 +61,8 @@ func (c *Core) beginSwitch(t *step, m mirror.Mirror, id string) Result {
 	}
 	for _, name := range topics {
 		if state, _ := mirror.TopicOf(t.img, name); state.State != mirror.Mirroring {
-			return fail(PolicyViolation, "Cannot switch mirror %s: topic %s is %s. Resume or revert it first.", m.Name, name, state.State)
+			return fail(PolicyViolation, "Cannot switch mirror %s: topic %s is %s. Resume, revert or detach it first.",
+				m.Name, name, state.State)
 		}
 		if res := checkMirrorAction(t.img, m, mirror.Drain, &mirror.TopicRequest{Name: name}, true); res.Failed() {
 			return res
@@ -148,9 +149,9 @@ func checkFence(img *metadata.Image, r *mirror.Request, req *mirror.TopicRequest
 	old, fenced := mirror.FenceOf(img, req.Name)
 	switch {
 	case topic == nil || topic.ID != req.SourceTopicID || model.HoldsClusterState(req.Name):
-		return fail(PolicyViolation, "Cannot fence topic %.249q: this cluster does not have the topic that was mirrored.", req.Name)
+		return fail(PolicyViolation, "Cannot switch topic %.249q: this cluster does not have the topic that was mirrored.", req.Name)
 	case mirror.IsReadOnly(img, req.Name) || img.IsRecovering(req.Name):
-		return fail(PolicyViolation, "Cannot fence topic %s: this cluster is not its writer.", req.Name)
+		return fail(PolicyViolation, "Cannot switch topic %s: this cluster is not its writer.", req.Name)
 	case fenced && (old.Switch != r.Switch || old.Mirror != r.Mirror):
 		return fail(PolicyViolation, "Topic %s is fenced for another switch. End it with tidemark mirrors switch --cancel.", req.Name)
 	}

@@ -147,3 +147,40 @@ func TestRevertRemovesOnlyLaterACLs(t *testing.T) {
 		t.Errorf("%d ACLs stay", s.img.ACLs.Len())
 	}
 }
+
+func TestDetachedTopicDoesNotBlockASwitch(t *testing.T) {
+	s := switchable(t)
+	s.send(addTopic("u", 1, 2), OK)
+	one := []mirror.TopicRequest{{Name: "t"}}
+	detach, begin := mirror.Request{Action: mirror.Detach, Topics: one}, mirror.Request{Action: mirror.BeginSwitch, Switch: "one"}
+	s.send(detach, PolicyViolation)
+	s.send(mirror.Request{Action: mirror.Failover, Topics: one}, OK)
+	s.send(detach, PolicyViolation) // the source's transactions are still open
+	s.takeOver()
+	s.send(begin, PolicyViolation)
+	s.send(mirror.Request{Action: mirror.Detach}, InvalidRequest)
+	s.send(detach, OK)
+	s.send(detach, OK)
+	if s.img.Topics.ByName["t"] == nil || len(s.img.TopicConfig("t"))+len(mirror.ACLBaseline(s.img, "m")) > 0 {
+		t.Errorf("the configs are %v", s.img.Configs)
+	}
+	s.send(begin, OK)
+}
+
+func TestOnlyARevertDiscardsDrillRecords(t *testing.T) {
+	s := switchable(t)
+	s.send(mirror.Request{Action: mirror.Failover}, OK)
+	s.takeOver()
+	own := s.state().PromotionEpoch
+	s.send(mirror.Request{Action: mirror.Revert, Topics: []mirror.TopicRequest{{Name: "t", PromotionEpoch: own}}}, OK)
+	for _, c := range []struct {
+		from  model.Offset
+		epoch model.LeaderEpoch
+		drill bool
+	}{{7, own, true}, {6, own, false}, {7, own - 1, false}} {
+		s.report(0, mirror.Report{Truncates: &mirror.Divergence{Range: mirror.Range{From: c.from, To: 9}, LastEpoch: c.epoch}})
+		if got := mirror.PartitionOf(s.img, model.TopicPartition{Topic: "t"}).TruncatedDrill; got != c.drill {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

@@ -124,6 +124,7 @@ const (
 	CodeMirrorDiffers          Code = "MIRROR_DIFFERS"
 	CodeMirrorStale            Code = "MIRROR_TOMBSTONES_MISSED"
 	CodeMirrorGap              Code = "MIRROR_RECORDS_MISSED"
+	CodeMirrorNotReady         Code = "MIRROR_NOT_READY"
 	CodeMirrorLateWrites       Code = "MIRROR_LATE_WRITES"
 	CodeRackOffline            Code = "RACK_OFFLINE"
 	CodeQuorumInOneRack        Code = "QUORUM_DEPENDS_ON_RACK"

@@ -201,6 +201,9 @@ var codeTable = []codeRow{
 	{code: CodeMirrorStale,
 		meaning: "a compacted partition's keys may differ from the source's: it missed tombstones, or was truncated"},
 	{code: CodeMirrorGap, meaning: "the source deleted records before they were copied"},
+	{code: CodeMirrorNotReady, traits: neverRootCause,
+		meaning: "the source's ACLs hide selected topics from a mirror; a note if that is unknown, if SCRAM users are missing, or if " +
+			"topics have weaker durability configs than in the source"},
 	{code: CodeMirrorLateWrites, meaning: "the source has records beyond the point of a promotion or failover"},
 	{code: CodeRackOffline,
 		meaning: "no broker of a rack responds. It sums up the findings of the rack's nodes, and the `NO_CONTROLLER` or " +

@@ -18,7 +18,8 @@ const (
 
 // MirrorReason returns why a mirror partition lags as a clause, and what to do about it.
 func MirrorReason(r mirror.Reason) (cause, advice string) { // flat switch
-	const keep = " To make the copy writable, fail the topic over; to copy the source's topic again, delete the topic here."
+	const keep = " To make the copy an ordinary topic, run tidemark mirrors failover and then detach, both with --topic. " +
+		"Otherwise delete the topic here."
 	switch r {
 	case mirror.CaughtUp:
 		return "it is caught up", ""
@@ -51,7 +52,7 @@ func MirrorReason(r mirror.Reason) (cause, advice string) { // flat switch
 	case mirror.OpenTransaction:
 		return "a transaction is open in the source", "Let its producer finish, or wait for the transaction timeout."
 	case mirror.SourceActive:
-		return "producers still write to the source", "Stop them. Between Tidemark clusters, tidemark mirrors switch fences them."
+		return "producers still write to the source", "Stop them. Between Tidemark clusters, tidemark mirrors switch blocks their writes."
 	case mirror.ConfirmingIdle:
 		return "the brokers are confirming that the source is idle", "That takes a few seconds."
 	case mirror.ClusterChanged:
@@ -208,6 +209,7 @@ func (q *inquiry) checkMirrorSync(s report.MirrorSync, explained bool) {
 	if scope.Broker != nil && *scope.Broker != s.Broker {
 		return
 	}
+	q.checkMirrorReadiness(s)
 	problems := slices.DeleteFunc(slices.Clone(s.Problems), func(p report.MirrorProblem) bool {
 		return scope.Topic != "" && p.Topic != scope.Topic || explained && p.Step == "source"
 	})

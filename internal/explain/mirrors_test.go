@@ -26,6 +26,12 @@ func TestMirrors(t *testing.T) {
 				Problems: []report.MirrorProblem{{Step: step, Message: "denied"}}}}
 		}
 	}
+	readiness := func(r report.MirrorReadiness) func(*Evidence) {
+		return func(e *Evidence) {
+			e.Nodes[1].Mirrors = &report.Mirrors{Syncs: []report.MirrorSync{{Mirror: "dr",
+				Coverage: &report.MirrorCoverage{MirrorReadiness: r}}}}
+		}
+	}
 	healthy, unreachable := both(mirror.Status{}), both(mirror.Status{Reason: mirror.Unreachable, LagMs: 20_000})
 	runCases(t, []diagnosisCase{
 		{"caught up", healthy, "", ""},
@@ -41,6 +47,10 @@ func TestMirrors(t *testing.T) {
 		{"a brief sync failure", sync(healthy, "offsets", time.Second), "", ""},
 		{"a sync failure", sync(healthy, "offsets", time.Minute), "MIRROR_SYNC_FAILING mirror dr warning", "for group offsets"},
 		{"one cause", sync(unreachable, "source", time.Minute), "MIRROR_LAGGING mirror dr warning", "unreachable"},
+		{"ready", readiness(report.MirrorReadiness{Visibility: report.VisibilityChecked}), "", ""},
+		{"hidden topics", readiness(report.MirrorReadiness{HiddenTopics: 2}), "MIRROR_NOT_READY mirror dr warning", "2 selected topics"},
+		{"no view", readiness(report.MirrorReadiness{Visibility: report.VisibilityDenied}), "MIRROR_NOT_READY mirror dr note", "unknown"},
+		{"a missing user", readiness(report.MirrorReadiness{MissingUsers: []string{"shop"}}), "MIRROR_NOT_READY mirror dr note", "shop"},
 		{"late writes", func(e *Evidence) {
 			e.Nodes[1].Mirrors = &report.Mirrors{Syncs: []report.MirrorSync{{Mirror: "dr",
 				Late: []report.MirrorRange{{Topic: "t", Range: mirror.Range{From: 5, To: 9}}}}}}

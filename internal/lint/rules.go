@@ -54,7 +54,7 @@ var sameLayer = map[string][]string{
 	"status":         {"api", "server"}, "diagnosis/bundle": {"status"},
 	"admin":             {"auth", "server", "status", "diagnosis/metrics"},
 	"diagnosis/metrics": {"server", "status"}, "diagnosis/history": {"journal"},
-	"backup": {"ops"}, "mirror/metasync": {"ops"}, "mirror/switchover": {"ops"},
+	"backup": {"ops"}, "mirror/metasync": {"ops"}, "mirror/switchover": {"mirror/metasync", "ops"},
 	"node": {"config", "console", "mirror/metasync", "ops"},
 	"cli":  {"backup", "config", "console", "mirror/metasync", "mirror/switchover", "node", "ops"}, "console": {"ops"},
 	"explain": {"effect", "feature", "health", "pipeline", "placement", "metadata", "recovery", "replica", "controller", "trustedtime",

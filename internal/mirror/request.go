@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"hash/crc32"
+	"slices"
 
 	"tidemark/internal/model"
 )
@@ -24,6 +25,7 @@ const (
 	Rebuild   Action = "rebuild"  // Topics with Rebuild
 	Delete    Action = "delete"
 	Revert    Action = "revert" // Topics: makes promoted topics follow the same source again
+	Detach    Action = "detach" // Topics: makes promoted topics ordinary ones
 
 	// The steps of a switch, with Switch. The standby gets the first three, and the source the others.
 	BeginSwitch  Action = "begin-switch"
@@ -55,10 +57,10 @@ type Request struct {
 }
 
 // NeedsBrokerCheck reports whether a rule applies that only a broker can evaluate: the cycle check, the quiet period of a failback,
-// or the availability of the coordinators. In a switch, the fence replaces the quiet period.
+// hidden topics, or the availability of the coordinators. In a switch, the fence replaces the quiet period.
 func (r *Request) NeedsBrokerCheck() bool {
 	unfenced := r.Action == Failback && r.Switch == ""
-	return !r.ValidateOnly && (unfenced || r.Action == Create || r.Action == Update || r.Action == Delete)
+	return !r.ValidateOnly && (unfenced || slices.Contains([]Action{Create, Update, Delete, Detach, BeginSwitch}, r.Action))
 }
 
 // Promotion returns the Topic.Promotion of a Drain, which a repeated request keeps.

@@ -23,6 +23,9 @@ var ErrReadOnly = errors.New("mirror topics are read-only until they are promote
 // ErrCycle rejects a mirror that would copy a cluster's topics back to it.
 var ErrCycle = errors.New("the mirror would form a cycle")
 
+// ErrLeftBehind rejects a switch while the mirror cannot copy a topic or a group that it selects.
+var ErrLeftBehind = errors.New("the switch would leave data behind in the source")
+
 // ErrCannotSave means that lost-found cannot keep the records that a truncation would discard.
 var ErrCannotSave = errors.New("cannot save the records to lost-found")
 
@@ -116,6 +119,7 @@ type Mirror struct {
 //	Promoting  -> Promoted                     every leader has committed its takeover
 //	Promoted, or an ordinary topic -> Mirroring    failback
 //	Promoted   -> Mirroring                    revert
+//	Promoted   -> an ordinary topic            detach, delete
 type State string
 
 // The states.
@@ -174,6 +178,11 @@ type Permit struct {
 	Own model.LeaderEpoch `json:"own,omitempty"`
 }
 
+// Reverts reports whether p, which may be nil, is the permit of a revert, and d has only what this cluster wrote.
+func (p *Permit) Reverts(d Divergence) bool {
+	return p != nil && p.Own > 0 && d.From >= p.From && d.LastEpoch >= p.Own
+}
+
 // Replacing returns an operator's permit with what the old one, which may be nil, knew of the fork.
 // Only a failback or a revert knows that.
 func (p Permit) Replacing(old *Permit) Permit {
@@ -208,6 +217,8 @@ type Partition struct {
 	Permit *Permit `json:"permit,omitempty"`
 	// Truncated is the latest range that a leader has discarded on purpose. Its followers neither keep it nor report a loss.
 	Truncated *Divergence `json:"truncated,omitempty"`
+	// TruncatedDrill means that a revert has discarded that range: this cluster wrote it after a failover.
+	TruncatedDrill bool `json:"truncatedDrill,omitempty"`
 	// Rebuild requests a new copy of the whole log.
 	Rebuild bool `json:"rebuild,omitempty"`
 	// RebuildIfIntact means that the operator has not agreed to lose records, so Rebuild waits until the logs have been compared.

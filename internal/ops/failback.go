@@ -171,6 +171,10 @@ func (a *Admin) PlanFailback(ctx context.Context, f Failback) (*FailbackPlan, er
 	}
 	p.addProduced(check.Produced, promoted)
 	p.UndecidedGrants = check.UndecidedGrants
+	if check.HiddenPromoted > 0 && len(f.Topics) == 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the source's ACLs hide %d of its mirror's topics, which stay writable here; allow "+
+			"the mirror's principal READ and DESCRIBE_CONFIGS on them, and run the command again", check.HiddenPromoted))
+	}
 	if p.Settings.ACLs && !slices.Contains(p.acls, mirror.CompleteBaseline) && len(p.Topics) > 0 {
 		p.Warnings = append(p.Warnings, "the source reports no complete record of its ACLs at the failover, so a grant that was "+
 			"revoked there may stay here; remove it with tidemark acls delete, or if the source runs 0.4, upgrade it and keep its mirror")

@@ -114,6 +114,8 @@ type SourceCheck struct {
 	Revert bool `json:"revert,omitempty"`
 	// Reverse checks the mirror that a switch will start, whose topics are still writable here.
 	Reverse bool `json:"reverse,omitempty"`
+	// AllGroups checks the access to every selected group instead of a sample, and requests report.MirrorCheck.ReadableGroups.
+	AllGroups bool `json:"allGroups,omitempty"`
 }
 
 // CheckSource has every live broker connect to the source, because each has its own credentials and routes. One of them

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,12 +38,7 @@ const (
 // every topic with a replica on the given brokers. For a broker that can't list its replicas, that takes
 // DESCRIBE on all topics.
 func (a *Admin) RequireCompleteView(ctx context.Context, img *metadata.Image, brokers []model.BrokerID) error {
-	if len(brokers) == 0 {
-		return nil
-	}
-	none := acl.Any
-	none.Name = new(anyTopic)
-	if _, err := a.ACLs(ctx, none); errors.Is(err, kerr.SecurityDisabled) {
+	if len(brokers) == 0 || errors.Is(a.probeACLs(ctx), kerr.SecurityDisabled) {
 		return nil
 	}
 	listing, cancel := context.WithTimeout(ctx, listingTimeout)
@@ -83,22 +79,9 @@ func (a *Admin) requireDescribable(ctx context.Context, img *metadata.Image, top
 			missing[name] = true
 		}
 	}
-	var hidden []string
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(missing)), batchSize) {
-		req := kmsg.NewPtrMetadataRequest()
-		req.AllowAutoTopicCreation = false
-		for _, name := range names {
-			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-		}
-		resp, err := req.RequestWith(ctx, a.cl)
-		if err != nil {
-			return err
-		}
-		for _, t := range resp.Topics {
-			if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && t.Topic != nil {
-				hidden = append(hidden, *t.Topic)
-			}
-		}
+	hidden, err := a.DeniedTopics(ctx, slices.Sorted(maps.Keys(missing)))
+	if err != nil {
+		return err
 	}
 	switch named := slices.DeleteFunc(slices.Clone(hidden), func(name string) bool { return name == anyTopic }); {
 	case len(named) > 0:
@@ -108,6 +91,65 @@ func (a *Admin) requireDescribable(ctx context.Context, img *metadata.Image, top
 			"DESCRIBE on all topics", ErrIncompleteView)
 	}
 	return nil
+}
+
+// probeACLs returns the error of a request for ACLs: the cluster has no authorizer, or the principal lacks DESCRIBE on it.
+func (a *Admin) probeACLs(ctx context.Context) error {
+	none := acl.Any
+	none.Name = new(anyTopic)
+	_, err := a.ACLs(ctx, none)
+	return err
+}
+
+// DeniedTopics returns the names on which the principal lacks DESCRIBE, whether or not the topics exist.
+func (a *Admin) DeniedTopics(ctx context.Context, topics []string) (denied []string, _ error) {
+	for names := range slices.Chunk(topics, batchSize) {
+		req := kmsg.NewPtrMetadataRequest()
+		req.AllowAutoTopicCreation = false
+		for _, name := range names {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		}
+		resp, err := req.RequestWith(ctx, a.cl)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range resp.Topics {
+			if t.ErrorCode == kerr.TopicAuthorizationFailed.Code && t.Topic != nil {
+				denied = append(denied, *t.Topic)
+			}
+		}
+	}
+	return denied, nil
+}
+
+// StoredTopics returns the topics with a replica on a live broker regardless of topic ACLs, sorted. With an error, some may be
+// missing. It returns none for a cluster without an authorizer, whose Metadata response is complete.
+func (a *Admin) StoredTopics(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*listingTimeout)
+	defer cancel()
+	switch err := a.probeACLs(ctx); {
+	case errors.Is(err, kerr.SecurityDisabled):
+		return nil, nil
+	case err != nil: // before version 3, DescribeLogDirs has no error code for a denial
+		return nil, err
+	}
+	var err error
+	topics := map[string]bool{}
+	for _, shard := range a.cl.RequestSharded(ctx, kmsg.NewPtrDescribeLogDirsRequest()) {
+		if shard.Err != nil {
+			err = cmp.Or(err, shard.Err)
+			continue
+		}
+		resp := shard.Resp.(*kmsg.DescribeLogDirsResponse)
+		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		for _, d := range resp.Dirs {
+			err = cmp.Or(err, kerr.ErrorForCode(d.ErrorCode))
+			for _, t := range d.Topics {
+				topics[t.Topic] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(topics)), onCluster(err, acl.Describe)
 }
 
 func (a *Admin) logDirs(ctx context.Context, broker model.BrokerID) (*kmsg.DescribeLogDirsResponse, error) {

@@ -24,6 +24,8 @@ import (
 type Durability struct {
 	At     time.Time         `json:"at"`
 	Topics []TopicDurability `json:"topics"` // by name
+	// HiddenTopics counts the topics that are left out, because the principal may not describe them.
+	HiddenTopics int `json:"hiddenTopics,omitempty"`
 }
 
 // TopicDurability sums up a topic by its weakest partition.
@@ -49,6 +51,8 @@ type TopicDurability struct {
 	MirrorSample   *report.MirrorSample `json:"mirrorSample,omitempty"`
 	Problems       []string             `json:"problems"`
 	Losses         []Loss               `json:"losses"`
+	// Discarded are the records that this cluster wrote during a mirror drill, and that the revert removed on purpose.
+	Discarded []Loss `json:"discarded,omitempty"`
 	// Partitions are listed only if the topic was requested by name.
 	Partitions []PartitionDurability `json:"partitions,omitempty"`
 }
@@ -105,18 +109,23 @@ func (c *Collector) durability(ctx context.Context, topic string, m *mask.Mask) 
 	}
 	img := cl.Image
 	if topic != "" && (img.Topics.ByName[topic] == nil || m.Hides(acl.Topic, topic)) {
+		if m != nil {
+			return Durability{}, fmt.Errorf("topic %s does not exist, or this principal may not describe it", topic)
+		}
 		return Durability{}, fmt.Errorf("topic %s does not exist", topic)
 	}
 	path := PeerCopyLogsPath + "?topic=" + url.QueryEscape(topic)
 	logs := gather[CopyLogs](c, img, brokerIDs(img), func(model.BrokerID) string { return path })
 	logs[c.o.Node] = c.CopyLogs(topic)
-	topics := map[string]*TopicDurability{}
+	topics, hidden := map[string]*TopicDurability{}, 0
 	for _, t := range cl.CurrentTolerances() {
 		requested := topic == "" || t.Topic == topic
 		if requested && !m.Hides(acl.Topic, t.Topic) {
 			state, mirrored := mirror.TopicOf(img, t.Topic)
 			topics[t.Topic] = &TopicDurability{Topic: t.Topic, Tolerance: t, Tiered: img.IsTiered(t.Topic),
 				Mirrored: mirrored && state.Follows(), Problems: []string{}, Losses: []Loss{}}
+		} else if requested {
+			hidden++
 		}
 	}
 	nodes := c.Evidence().Nodes
@@ -130,7 +139,7 @@ func (c *Collector) durability(ctx context.Context, topic string, m *mask.Mask) 
 		addLosses(topics, nodes[id])
 		addAudits(topics, nodes[id])
 	}
-	out := Durability{At: time.Now(), Topics: []TopicDurability{}}
+	out := Durability{At: time.Now(), Topics: []TopicDurability{}, HiddenTopics: hidden}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[name]
 		if topic == "" {
@@ -272,7 +281,9 @@ func (t *TopicDurability) addMirrorLosses(index int32, p mirror.Partition) {
 	if r := p.Lost; r != nil {
 		t.addLoss(Loss{Partition: index, Offsets: report.Offsets{From: r.From, To: r.To}, Cause: "deleted-before-mirrored"})
 	}
-	if r := p.Truncated; r != nil {
+	if r := p.Truncated; r != nil && p.TruncatedDrill {
+		t.Discarded = append(t.Discarded, Loss{Partition: index, Offsets: report.Offsets{From: r.From, To: r.To}, Cause: "drill-reverted"})
+	} else if r != nil {
 		t.addLoss(Loss{Partition: index, Offsets: report.Offsets{From: r.From, To: r.To}, Cause: "mirror-truncated"})
 	}
 }

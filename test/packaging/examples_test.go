@@ -31,7 +31,7 @@ var parsedOnly = []string{"dev", "server", "storage adopt", "storage release", "
 	"lost-found list", "lost-found show", "lost-found export", "tiered list", "tiered verify", "tiered recover", "tiered cancel",
 	"tiered disable",
 	"mirrors create", "mirrors alter", "mirrors describe", "mirrors pause", "mirrors resume", "mirrors delete", "mirrors verify",
-	"mirrors promote", "mirrors failover", "mirrors failback", "mirrors switch", "mirrors revert",
+	"mirrors promote", "mirrors failover", "mirrors failback", "mirrors switch", "mirrors revert", "mirrors detach",
 	"tokens add", "tokens delete", "tokens list", "tokens renew", "kubernetes rack", "kubernetes address",
 	"kubernetes hold", "kubernetes pre-stop", "kubernetes can-remove",
 	"dev kill", "dev pause", "dev resume", "dev restart", "tiered drill", "lost-found export-deleted"}

@@ -36,7 +36,7 @@ func (a *reassignAPI) handleMirror(c *api.Call) bool {
 	c.Body = nil
 	go func() {
 		switch err := a.admitMirror(r); {
-		case errors.Is(err, mirror.ErrCycle):
+		case errors.Is(err, mirror.ErrCycle), errors.Is(err, mirror.ErrLeftBehind):
 			c.Fail(api.Errorf(kerr.PolicyViolation, "%s", err))
 		case err != nil: // clients retry this code
 			c.Fail(api.Errorf(kerr.RequestTimedOut, "%s", err))

@@ -48,6 +48,9 @@ Requires Tidemark 0.5 or later.`,
 			if err := f.GetJSON(ctx, "/v1/durability?"+url.Values{"topic": args}.Encode(), &d); err != nil {
 				return err
 			}
+			if d.HiddenTopics > 0 {
+				env.Warn("the report omits " + output.Count(d.HiddenTopics, "topic") + " that this principal may not describe")
+			}
 			if f.Output == "json" {
 				return output.JSON(env.Out, d)
 			}
@@ -134,6 +137,10 @@ func durabilityNotes(t status.TopicDurability, now time.Time) (notes []string) {
 			lost = fmt.Sprintf("offsets %d to %d", l.Offsets.From, l.Offsets.To-1)
 		}
 		notes = append(notes, fmt.Sprintf("partition %d lost %s (%s)", l.Partition, lost, l.Cause))
+	}
+	for _, l := range t.Discarded {
+		notes = append(notes, fmt.Sprintf("partition %d discarded drill records at offsets %d to %d (mirrors revert)", l.Partition,
+			l.Offsets.From, l.Offsets.To-1))
 	}
 	notes = append(notes, t.Problems...)
 	if len(t.Partitions) == 0 {

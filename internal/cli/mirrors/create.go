@@ -143,18 +143,64 @@ func isList(pattern string) bool {
 	return strings.Contains(pattern, ",") && !strings.ContainsAny(pattern, "{[")
 }
 
+// listWarnings finds the patterns that are comma-separated lists, as MirrorMaker 2 takes them.
+func listWarnings(s mirror.Settings) (warnings []string) {
+	check := func(flag, problem string, patterns []string) {
+		if !slices.ContainsFunc(patterns, func(p string) bool { return len(splitList(p)) > 1 }) {
+			return
+		}
+		var items []string
+		for _, p := range patterns {
+			items = append(items, splitList(p)...)
+		}
+		items = slices.DeleteFunc(items, func(item string) bool { return item == "" })
+		warnings = append(warnings, fmt.Sprintf("%s takes one regular expression, and %s; for a list, use %s", flag, problem,
+			patternFlags(flag, items)))
+	}
+	const ofTopics, ofGroups = "no topic name contains a comma", "a comma matches only a comma in the group ID"
+	check("--topics", ofTopics, s.Topics)
+	check("--exclude-topics", ofTopics, s.ExcludeTopics)
+	check("--groups", ofGroups, s.Groups)
+	check("--exclude-groups", ofGroups, s.ExcludeGroups)
+	return warnings
+}
+
+// splitList splits a pattern at the commas that are neither escaped nor inside brackets.
+func splitList(pattern string) (items []string) {
+	start, depth := 0, 0
+	for i := 0; i < len(pattern); i++ {
+		switch pattern[i] {
+		case '\\':
+			i++
+		case '(', '[', '{':
+			depth++
+		case ')', ']', '}':
+			depth--
+		case ',':
+			if depth == 0 {
+				items, start = append(items, strings.TrimSpace(pattern[start:i])), i+1
+			}
+		}
+	}
+	return append(items, strings.TrimSpace(pattern[start:]))
+}
+
 const createHelp = `Start copying topics from another cluster, which runs Tidemark or Apache Kafka
 2.4 or later. The brokers first check that they can connect, and that the source
 allows them to read the topics and to describe their configs and the groups.
 
 The mirror follows new topics and partitions, configs and group offsets. Its
-topics are read-only until you promote them or fail over.`
+topics are read-only until you promote them or fail over.
+
+For disaster recovery, use --replication-factor source, so that the copy has as
+many replicas, and --keep-deleted, so that it survives a mistaken deletion.`
 
 func newCreate(env command.Env) *cobra.Command {
 	t, f := &target{env: env}, &settingFlags{}
 	c := t.command(&cobra.Command{Use: "create NAME --source HOST:PORT --topics REGEX",
 		Short: "Start mirroring topics from another cluster",
-		Long:  createHelp, Example: `  tidemark mirrors create dr --source east:9092 --topics 'orders.*' --wait`},
+		Long:  createHelp, Example: `  tidemark mirrors create dr --source east:9092 --topics 'orders.*' \
+    --replication-factor source --keep-deleted 1h --wait`},
 		func(ctx context.Context) error {
 			s, err := f.apply(mirror.Settings{Groups: []string{".*"}})
 			if err != nil {
@@ -197,6 +243,7 @@ mirror until you promote or delete it.`,
 
 // configure checks the source, and creates or updates the mirror. pinned is the source's cluster ID, if it has one already.
 func (t *target) configure(ctx context.Context, action mirror.Action, s mirror.Settings, pinned string) error {
+	t.env.Warn(listWarnings(s)...) // before the check, which fails for a topic that the list was meant to exclude
 	check, err := t.admin.CheckSource(ctx, ops.SourceCheck{Mirror: t.name, Settings: s})
 	if err == nil && pinned != "" && check.SourceClusterID != pinned {
 		err = fmt.Errorf("--source leads to cluster %.40q, but mirror %s follows cluster %s", check.SourceClusterID, t.name, pinned)
@@ -210,6 +257,11 @@ func (t *target) configure(ctx context.Context, action mirror.Action, s mirror.S
 	}
 	if err != nil {
 		return err
+	}
+	if r := check.Readiness; r != nil { // the broker has warned of the users, and these settings may change the configs
+		for _, c := range explain.MirrorConcerns(report.MirrorReadiness{HiddenTopics: r.HiddenTopics, Visibility: r.Visibility}) {
+			check.Warnings = append(check.Warnings, c.String())
+		}
 	}
 	t.env.Warn(check.Warnings...)
 	done := fmt.Sprintf("Created mirror %s. Follow it with %s", t.name, t.followUp("describe"))

@@ -84,8 +84,11 @@ func newDescribe(env command.Env) *cobra.Command {
 	var partitions bool
 	c := t.command(&cobra.Command{Use: "describe NAME", Short: "Show a mirror's lag, its cause, and what is not copied",
 		Long: `Show the lag of each topic. LAG counts the offsets up to the source's last known
-high watermark. TIME-LAG is the age of the newest state of the source that is
-committed here; it grows while the source is unreachable.`,
+high watermark. TIME-LAG is how far the copy is behind in time: a failover can
+lose what was produced in that period. It grows while the source is unreachable.
+
+Below the table is what applications would miss after a switch or a failover,
+such as topics that the mirror may not read, SCRAM users and topic configs.`,
 		Example: "  tidemark mirrors describe dr --partitions"}, func(ctx context.Context) error {
 		m, err := t.describe(ctx)
 		if err != nil {
@@ -233,6 +236,20 @@ func groupsWith(s *report.MirrorSync, note report.GroupNote) (groups []string) {
 	return groups
 }
 
+func problemLines(s *report.MirrorSync) (lines []string) {
+	if s == nil {
+		return nil
+	}
+	for _, p := range s.Problems {
+		lines = append(lines, "Not copied: "+p.String())
+	}
+	if slices.ContainsFunc(s.Problems, func(p report.MirrorProblem) bool { return p.Group != "" }) {
+		lines = append(lines, "A switch or a promotion waits for these groups. If you do not need their offsets, use "+
+			"tidemark mirrors alter --exclude-groups.")
+	}
+	return lines
+}
+
 func syncNotes(s *report.MirrorSync) (lines []string) {
 	if s == nil {
 		return nil
@@ -242,9 +259,7 @@ func syncNotes(s *report.MirrorSync) (lines []string) {
 			lines = append(lines, text+": "+someOf(names))
 		}
 	}
-	for _, p := range s.Problems {
-		lines = append(lines, "Not copied: "+p.String())
-	}
+	lines = problemLines(s)
 	list("Offsets are not copied for groups with members in this cluster", groupsWith(s, report.GroupActiveHere))
 	list("These groups have consumed further in this cluster, and are not rewound", groupsWith(s, report.GroupAhead))
 	list("These share groups have a dead-letter queue only in the source", groupsWith(s, report.GroupDeadLetters))
@@ -253,7 +268,6 @@ func syncNotes(s *report.MirrorSync) (lines []string) {
 		lines = append(lines, fmt.Sprintf("Not copied: %s that could affect the applications of promoted topics. Create them here if "+
 			"you need them.", output.Count(s.WithheldACLs, "ACL")))
 	}
-	list("SCRAM users that exist only in the source", s.MissingUsers)
 	list(fmt.Sprintf("The source has %s that the promoted topics lack", output.Count(int(s.LateRecords), "offset")), rangeNames(s.Late))
 	return lines
 }

@@ -88,9 +88,9 @@ const failoverHelp = `Make topics writable without the source. Records that were
 missing here, and transactions that are open are aborted. A transaction can end
 up committed in one partition and aborted in another.
 
-Groups continue at the last consistent cut: the offsets up to which the copy has
-all that they had written. They may process records again, but skip none, unless
-the plan names them.
+Each group continues at its last copied offsets. The mirror copies offsets only
+after the records that were produced before them, so a group may process records
+again, but skips none. The plan names the groups for which that is not certain.
 
 The command waits until the topics are writable, and reports the last known lag
 and the aborted transactions. If it is interrupted, run it again.`
@@ -128,7 +128,7 @@ func newFailover(env command.Env) *cobra.Command {
 	c := t.command(&cobra.Command{Use: "failover NAME", Short: "Make mirror topics writable without the source", Long: failoverHelp,
 		Example: "  tidemark mirrors failover dr --dry-run"}, func(ctx context.Context) error { return t.failover(ctx, latest) })
 	c.Flags().StringSliceVar(&latest, "latest-offsets", nil,
-		"continue this `GROUP` at its latest offsets instead of the cut; it skips input whose output was not copied")
+		"start this `GROUP` at its last known offsets in the source; use it only if the application produces to no mirrored topic")
 	flags.NonEmpty(c, "latest-offsets")
 	t.addTopicFlag(c)
 	t.change.Add(c)
@@ -264,7 +264,7 @@ func (t *target) applyFailover(ctx context.Context, r mirror.Request, p *failove
 		t.env.Warn(err.Error())
 	}
 	if err := offsets.UseLatest(ctx, p.Latest, statuses(last), latestShareStarts(last)); err != nil {
-		return fmt.Errorf("the topics are writable, but some groups are still at the cut; stop them and run the command again: %w", err)
+		return fmt.Errorf("the topics are writable, but some groups keep older offsets; stop them and run the command again: %w", err)
 	}
 	return nil
 }
@@ -296,7 +296,8 @@ func (t *target) failover(ctx context.Context, latest []string) error {
 	c := change.Plan{JSON: p, Print: p.print, Done: "The failover has started.",
 		Apply: func() error { return t.applyFailover(ctx, r, p, offsets) }}
 	if t.wait.Wait {
-		c.Done = "The topics are writable. Start the clients with this cluster's address, and keep them away from the source."
+		c.Done = "The topics are writable. Start the clients with this cluster's address, and keep them away from the source." +
+			t.hiddenClause(p.HiddenTopics)
 	}
 	if len(p.Topics) > 0 {
 		c.Question = "Fail over, and give up the records that are not copied?"

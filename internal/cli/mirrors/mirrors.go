@@ -29,7 +29,7 @@ func New(env command.Env) *cobra.Command {
 offsets, along with their configs and consumer group offsets. Run these commands
 against the cluster that holds the copy.`}
 	c.AddCommand(newCreate(env), newList(env), newDescribe(env), newAlter(env), newPause(env), newResume(env), newVerify(env),
-		newSwitch(env), newPromote(env), newFailover(env), newRevert(env), newFailback(env), newDelete(env))
+		newSwitch(env), newPromote(env), newFailover(env), newRevert(env), newFailback(env), newDetach(env), newDelete(env))
 	return c
 }
 

@@ -75,3 +75,26 @@ func TestStateAndLagOfAPartitionThatDoesNotFetch(t *testing.T) {
 		}
 	}
 }
+
+func TestListsOfPatternsCauseAWarning(t *testing.T) {
+	for pattern, want := range map[string]string{
+		`.*\.internal, .*\.copy, scratch`: `no topic name contains a comma; for a list, use --exclude-topics '.*[.]internal' ` +
+			`--exclude-topics '.*[.]copy' --exclude-topics scratch`,
+		`a{1,2},b[.-],`: `use --exclude-topics 'a{1,2}' --exclude-topics 'b[.-]'`,
+		`a{1,2}|[^,]\,`: "",
+	} {
+		got := strings.Join(listWarnings(mirror.Settings{ExcludeTopics: []string{pattern}}), "\n")
+		if !strings.HasSuffix(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %q, want %q", pattern, got, want)
+		}
+	}
+}
+
+func FuzzSplitList(f *testing.F) {
+	f.Add(`a{1,2}, b\,],\`)
+	f.Fuzz(func(t *testing.T, pattern string) {
+		if items := splitList(pattern); strings.Count(strings.Join(items, ","), ",") != strings.Count(pattern, ",") {
+			t.Errorf("%q becomes %q", pattern, items)
+		}
+	})
+}

@@ -19,13 +19,18 @@ import (
 )
 
 const promoteHelp = `Make topics writable here once the source is idle. Stop their producers and
-consumers first: a promotion does not fence the source, so later writes stay
-there. If both clusters run Tidemark, use tidemark mirrors switch instead.
+consumers first: a promotion does not block writes in the source, and later
+records stay there. If both clusters run Tidemark, use tidemark mirrors switch.
 
 The brokers wait until the source is idle, no transaction is open and every
 record is copied. They then copy the group offsets once more and make the topics
 writable. The promotion continues if this command or a broker exits; to cancel
 it, run tidemark mirrors resume.`
+
+type promotionPlan struct {
+	topicsPlan
+	Warnings []string `json:"warnings,omitempty"`
+}
 
 func newPromote(env command.Env) *cobra.Command {
 	t := &target{env: env}
@@ -57,7 +62,7 @@ func (t *target) promote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	plan := topicsPlan{t.name, topicNames(&m, follows)}
+	plan := &promotionPlan{topicsPlan: topicsPlan{t.name, topicNames(&m, follows)}}
 	c := change.Plan{JSON: plan, Print: plan.printer("Promote"),
 		Done: "The topics are writable. Start the clients with this cluster's address.",
 		Apply: func() error {
@@ -68,7 +73,7 @@ func (t *target) promote(ctx context.Context) error {
 		}}
 	if len(plan.Topics) > 0 {
 		c.Question = "Make these topics writable here as soon as the source is idle?"
-		t.env.Warn("a promotion does not fence the source, so records that are produced there later are not copied; between Tidemark " +
+		t.env.Warn("a promotion does not block the source, so records that are produced there later are not copied; between Tidemark " +
 			"clusters, use " + t.switchHere(m.Settings.Credentials))
 		if groups := groupsWith(m.Sync, report.GroupActiveAtSource); len(groups) > 0 {
 			t.env.Warn("these groups had members in the source at the last sync, and their commits after the promotion are not " +
@@ -78,7 +83,10 @@ func (t *target) promote(ctx context.Context) error {
 			t.env.Warn("these groups have members in this cluster: " + someOf(groups) + ". If their offsets differ from the source's, " +
 				"the promotion waits up to a minute for the members to leave or expire. Members that stay keep their own offsets")
 		}
-		t.env.Warn(losses(&m)...)
+		fresh := t.checkReadiness(ctx, &m)
+		plan.Warnings = readinessWarnings(&m, fresh)
+		t.env.Warn(plan.Warnings...)
+		c.Done += t.hiddenClause(cmp.Or(fresh, new(risksOf(&m).MirrorReadiness)).HiddenTopics)
 		if m.Reason == mirror.Unreachable {
 			t.env.Warn("the source is unreachable, and the promotion waits for it; if it is lost, run " + t.followUpOnTopics("failover"))
 		}

@@ -25,7 +25,7 @@ The records are listed first, and then moved to lost-found. Group offsets and
 copied configs return to the source's. New ACLs on the mirror's topics, groups,
 transactional IDs and the cluster are removed, unless the source has them.
 Administrators and brokers keep theirs on the cluster. A compacted partition
-that had own records is copied again.
+that was written to since the failover is copied again from its start.
 
 With --source-lost and no source, the drill's ACLs stay and nothing is copied,
 so compacted partitions can lack the keys that the drill overwrote or deleted.

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/cli/output"
 	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/explain"
 	"tidemark/internal/mirror"
 )
 
@@ -26,6 +27,8 @@ type risks struct {
 	// OutsideCut are the partitions that the group offsets do not wait for, with the reason.
 	OutsideCut []outsideCut         `json:"outsideCut,omitempty"`
 	Origin     *report.MirrorOrigin `json:"origin,omitempty"`
+
+	unchecked bool // no readiness check has run
 }
 
 type outsideCut struct {
@@ -45,6 +48,13 @@ func risksOf(m *report.Mirror) (r risks) {
 			})
 		})
 		r.UncopiedCount -= len(last.Uncopied) - len(r.Uncopied)
+	}
+	if m.State == mirror.Promoted { // the check no longer runs
+		r.MirrorReadiness = report.MirrorReadiness{}
+	}
+	r.unchecked = follows(m.State) && r.Visibility == ""
+	if m.Sync != nil && len(r.MissingUsers) == 0 { // release 0.5 reports them only there
+		r.MissingUsers = m.Sync.MissingUsers
 	}
 	if m.Sync != nil && follows(m.State) {
 		r.Origin = m.Sync.Origin
@@ -78,13 +88,7 @@ func risksOf(m *report.Mirror) (r risks) {
 
 // maySkip reports whether the output of a record below a group's offset can be missing.
 func (r risks) maySkip() bool {
-	return !r.CoverageKnown || len(r.OutsideCut)+len(r.BehindCut)+len(r.Gaps)+r.UncopiedCount > 0
-}
-
-// losses lists what even a planned promotion lacks.
-func losses(m *report.Mirror) []string {
-	r := risksOf(m)
-	return risks{Gaps: r.Gaps, EarlierGaps: r.EarlierGaps, Stale: r.Stale, Unproven: r.Unproven, Older: r.Older, Origin: r.Origin}.lines()
+	return !r.CoverageKnown || len(r.OutsideCut)+len(r.BehindCut)+len(r.Gaps)+r.UncopiedCount+r.HiddenTopics > 0
 }
 
 func (r risks) lines() (lines []string) {
@@ -92,6 +96,13 @@ func (r risks) lines() (lines []string) {
 		if len(names) > 0 {
 			lines = append(lines, text+": "+someOf(names))
 		}
+	}
+	for _, c := range explain.MirrorConcerns(r.MirrorReadiness) {
+		lines = append(lines, c.String())
+	}
+	if r.unchecked {
+		lines = append(lines, "There is no current check for hidden topics and weaker configs: the broker has not reached the source "+
+			"yet, or runs a release before 0.6.")
 	}
 	var uncopied, gaps, outside, unproven []string
 	for _, u := range r.Unproven {

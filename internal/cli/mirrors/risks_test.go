@@ -15,6 +15,7 @@ func TestGroupsAtRisk(t *testing.T) {
 		"no cut yet":      func(s *report.MirrorSync) { s.OffsetsCopied = false },
 		"a resumed topic": func(s *report.MirrorSync) { s.PendingTopics = 1 },
 		"a rebuild":       func(s *report.MirrorSync) { s.Coverage.BehindCut = []report.MirrorRange{{Topic: "out"}} },
+		"a hidden topic":  func(s *report.MirrorSync) { s.Coverage.HiddenTopics = 1 },
 		"ahead here":      func(s *report.MirrorSync) { s.Notes = []report.MirrorGroup{{Group: "job", Note: report.GroupAhead}} },
 	} {
 		m := &report.Mirror{Sync: &report.MirrorSync{OffsetsCopied: true, Coverage: &report.MirrorCoverage{}},

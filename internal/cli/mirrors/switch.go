@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -26,16 +25,18 @@ import (
 	"tidemark/internal/ops"
 )
 
-const switchHelp = `Make this cluster the writer, and the source its standby. Nothing acknowledged
-is lost, even if clients are still running. Both clusters must run Tidemark 0.5
-or later, and the command connects to both.
+const switchHelp = `Make this cluster writable, and the source its read-only copy. No acknowledged
+record is lost, even if clients are still running. Both clusters must run
+Tidemark 0.5 or later, and the command connects to both.
 
-The source first rejects new transactions, and then writes and offset commits.
-This cluster copies the rest and becomes writable, and the source follows it.
-To switch back, run the command against the other cluster.
+The command stops if the mirror selects a topic or a group that it cannot copy.
+Otherwise it fences the source, which then rejects writes and offset commits.
+This cluster copies the rest and becomes writable. Producers that stay with the
+source then fail with POLICY_VIOLATION, so restart them with this cluster.
 
-Until the promotion, Ctrl-C, --timeout and --cancel make the source writable
-again. If the command is killed, run it again.`
+Until this cluster becomes writable, Ctrl-C, --timeout and --cancel reopen the
+source for writes. If the command is killed, run it again. To switch back, run
+it against the other cluster.`
 
 type switchFlags struct {
 	source         []string
@@ -57,11 +58,12 @@ func newSwitch(env command.Env) *cobra.Command {
 		"this cluster's brokers as the source reaches them, as `HOST:PORT`,... (default: as advertised)")
 	set.StringVar(&f.reverse.Credentials, "reverse-credentials", "", "the source's credentials file for this cluster, by `NAME`")
 	set.StringVar(&f.reverse.Name, "reverse-name", "", "`NAME` of the source's new mirror (default: the same)")
-	set.BoolVar(&f.reverse.FollowRetention, "follow-retention", false, "delete old records in the source if this cluster keeps less")
+	set.BoolVar(&f.reverse.FollowRetention, "follow-retention", false, "let the source adopt this cluster's retention, even if shorter")
 	set.Var(&f.grace, "transaction-grace", "how long open transactions may take before they are aborted")
-	set.Var(&f.timeout, "timeout", "cancel the switch unless it is promoted within this time (default: 2m behind the fence)")
+	set.Var(&f.timeout, "timeout",
+		"cancel the switch if this cluster is not writable in time (default: once the source has rejected writes for 2m)")
 	set.BoolVar(&f.cancel, "cancel", false, "cancel an unfinished switch, and make the source writable again")
-	set.BoolVar(&f.force, "force", false, "with --cancel, against the fenced source: lift the fence although the standby is lost")
+	set.BoolVar(&f.force, "force", false, "with --cancel, against the source: accept writes again although the standby is lost")
 	t.change.Add(c)
 	return c
 }
@@ -111,28 +113,32 @@ func (t *target) switchOver(ctx context.Context, clusters switchover.Clusters, s
 	f *switchFlags) error {
 	s, err := switchover.Plan(ctx, clusters, m, f.reverse)
 	if err != nil {
-		return errors.Join(err, stoppedError(m)) // a stopped partition has the remedy
+		err = errors.Join(t.explainLeftBehind(err, m.Settings, source), stoppedError(m)) // a stopped partition has the remedy
+		return t.explainBlockingTopics(err, m)
 	}
 	back := "To switch back, run " + t.switchBack(source, s.ReverseMirror)
 	if s.Finished {
 		return t.change.Run(ctx, t.env, t.conn.Output, change.Plan{JSON: s, Apply: func() error { return nil }, Done: back,
 			Print: change.Line("This cluster is already the writer, and the other one follows it.")})
 	}
-	t.env.Warn(slices.Concat(s.Warnings, losses(m))...)
+	s.Warnings = append(s.Warnings, readinessWarnings(m, s.Readiness)...)
+	t.env.Warn(s.Warnings...)
 	if groups := groupsWith(m.Sync, report.GroupAhead); len(groups) > 0 {
 		t.env.Warn("these groups have consumed further in this cluster than in the source; check their offsets: " + someOf(groups))
 	}
 	if groups := groupsWith(m.Sync, report.GroupActiveHere); len(groups) > 0 {
 		t.env.Warn("the switch waits until these groups have no members in this cluster: " + someOf(groups))
 	}
-	return t.change.Run(ctx, t.env, t.conn.Output, change.Plan{JSON: s, Question: "Fence the source, and make this cluster the writer?",
+	return t.change.Run(ctx, t.env, t.conn.Output, change.Plan{JSON: s, Question: "Block writes in the source, and accept them here?",
 		Print: func(w io.Writer) error { return printSwitch(w, s) },
 		Done:  "This cluster is the writer, and the other one follows it. Move the clients here. " + back,
 		Apply: func() error {
-			bar := change.NewBar(t.env)
-			defer bar.Close()
-			return s.Run(ctx, time.Duration(f.grace), time.Duration(f.timeout),
+			bar, shown := change.NewBar(t.env), len(s.Warnings)
+			err := s.Run(ctx, time.Duration(f.grace), time.Duration(f.timeout),
 				func(waitsFor string) { bar.Show(change.Progress{Text: waitsFor}) })
+			bar.Close()
+			t.env.Warn(s.Warnings[shown:]...)
+			return t.explainLeftBehind(err, m.Settings, source)
 		}})
 }
 
@@ -171,7 +177,7 @@ func (t *target) forceUnfence(ctx context.Context, m *report.Mirror) error {
 		plan.Topics = append(plan.Topics, e.Topic)
 	}
 	return t.change.Run(ctx, t.env, t.conn.Output, change.Plan{JSON: plan, Print: plan.printer("Unfence"),
-		Question: "Lift the fence? If the standby has been promoted, both clusters will accept writes.",
+		Question: "Accept writes here again? If the standby has been promoted, both clusters will accept writes.",
 		Apply:    func() error { return switchover.ForceUnfence(ctx, t.admin, t.name, m.Fence.Switch) },
 		Done: "This cluster is writable. Keep the clients away from the standby. When it is back, run tidemark mirrors switch --cancel " +
 			"there, or if it is promoted, failover and then revert."})
@@ -182,7 +188,7 @@ func switchNotes(m *report.Mirror) []string {
 	const advice = "To finish it, run tidemark mirrors switch against the standby; to cancel it, add --cancel."
 	switch {
 	case m.Fence != nil:
-		return []string{fmt.Sprintf("A switch has fenced %s of this cluster. %s", output.Count(m.Fence.TopicCount, "topic"), advice)}
+		return []string{fmt.Sprintf("A switch blocks writes to %s of this cluster. %s", output.Count(m.Fence.TopicCount, "topic"), advice)}
 	case m.Switch != "":
 		return []string{"A switch to this cluster is in progress. " + advice}
 	}

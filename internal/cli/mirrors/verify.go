@@ -18,6 +18,7 @@ import (
 const verifyHelp = `Read the topics in both clusters and compare every batch, at the offsets that
 both still have. In compacted topics, compare the records that both have kept.
 The brokers do the reading, so the command needs no access to the source.
+Missing topics and users cause warnings, which do not affect the exit code.
 
 Exit code: 0 if the topics are identical, 1 if they differ, and 2 if some could
 not be compared.`
@@ -30,6 +31,8 @@ type verification struct {
 	Identical  bool              `json:"identical"`
 	Partitions []ops.Comparison  `json:"partitions"`
 	Errors     map[string]string `json:"errors,omitempty"` // by topic
+	// Warnings are what this cluster lacks besides the compared records.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func newVerify(env command.Env) *cobra.Command {
@@ -73,6 +76,8 @@ func (t *target) verify(ctx context.Context) error {
 		}
 	}
 	v.Identical = different == 0 && err == nil && len(v.Partitions) > 0
+	v.Warnings = readinessWarnings(&m, t.checkReadiness(ctx, &m))
+	defer t.env.Warn(v.Warnings...) // below the table, which can be long
 	var printed error
 	if t.conn.Output == "json" {
 		printed = output.JSON(t.env.Out, v)

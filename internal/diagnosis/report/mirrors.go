@@ -92,6 +92,34 @@ type MirrorCoverage struct {
 	FewerReplicasCount int               `json:"fewerReplicasCount,omitempty"`
 	// BehindCut has the offsets that the applied cut relies on, but that a resumed or rebuilt partition lacks.
 	BehindCut []MirrorRange `json:"behindCut,omitempty"`
+	MirrorReadiness
+}
+
+// MirrorReadiness is what applications would miss in this cluster, although the mirror has copied all that it can see.
+type MirrorReadiness struct {
+	// HiddenTopics counts the selected topics that the source's ACLs hide from the mirror. Visibility says whether there can be more.
+	HiddenTopics int        `json:"hiddenTopics,omitempty"`
+	Visibility   Visibility `json:"visibility,omitempty"`
+	// MissingUsers have SCRAM credentials in the source, but none in this cluster.
+	MissingUsers []string      `json:"missingUsers,omitempty"`
+	Weaker       []WeakerTopic `json:"weakerTopics,omitempty"`
+	WeakerCount  int           `json:"weakerCount,omitempty"`
+}
+
+// Visibility is the outcome of the search for hidden topics. It is empty before the first search, and in release 0.5.
+type Visibility string
+
+// The outcomes.
+const (
+	VisibilityChecked Visibility = "checked"
+	VisibilityDenied  Visibility = "denied" // the mirror's principal lacks DESCRIBE on the source cluster
+	VisibilityFailed  Visibility = "failed" // a broker of the source did not list its replicas
+)
+
+// WeakerTopic names the configs that protect a topic's records less than in the source. Their values require DESCRIBE_CONFIGS.
+type WeakerTopic struct {
+	Topic   string   `json:"topic"`
+	Configs []string `json:"configs"`
 }
 
 // MirrorShortfall is a topic's number of partitions or replicas in both clusters.
@@ -244,6 +272,12 @@ type MirrorCheck struct {
 	Brokers int `json:"brokers,omitempty"`
 	// Failback is set on request: the source's mirror of this cluster, without the topics that are not promoted.
 	Failback *Mirror `json:"failback,omitempty"`
+	// HiddenPromoted counts the topics of that mirror which the principal may not describe.
+	HiddenPromoted int `json:"hiddenPromoted,omitempty"`
+	// Readiness is nil in release 0.5.
+	Readiness *MirrorReadiness `json:"readiness,omitempty"`
+	// ReadableGroups is set on request: hashes of the selected groups whose offsets the principal may read. It is nil if unknown.
+	ReadableGroups []uint64 `json:"readableGroups,omitzero"`
 	// Shorter has the topics of a failback of which the source keeps less than this cluster.
 	Shorter []MirrorProblem `json:"shorterRetention,omitempty"`
 	// Produced has the time since producers last wrote to this cluster's topics in milliseconds, if that is within QuietPeriod.

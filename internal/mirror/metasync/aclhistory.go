@@ -107,7 +107,7 @@ func (r *round) claimRevokedGrants(ctx context.Context, owned map[string]bool, s
 	}
 	ctx, cancel := context.WithTimeout(ctx, routesTimeout)
 	defer cancel()
-	promoted, err := findPromoted(ctx, r.source, r.cfg.ClusterID)
+	promoted, _, err := findPromoted(ctx, r.source, r.cfg.ClusterID)
 	if err != nil || hasBaseline(promoted) { // the grants stay, or the failback had the record
 		return
 	}

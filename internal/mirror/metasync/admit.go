@@ -23,13 +23,15 @@ const maxAdmitting = 8
 
 // Admit enforces the rules of a mirror request that the controller cannot: it has no access to the source, the leaders' appends or
 // the coordinators. A broker calls it before it forwards a request that NeedsBrokerCheck. Waiting can resolve every error
-// but mirror.ErrCycle.
+// but mirror.ErrCycle and mirror.ErrLeftBehind.
 func (s *Service) Admit(r mirror.Request) error {
 	check := s.admitSettings
 	switch r.Action {
 	case mirror.Failback:
 		check = s.admitFailback
-	case mirror.Delete:
+	case mirror.BeginSwitch:
+		check = s.admitSwitch
+	case mirror.Delete, mirror.Detach:
 		check = s.admitDeletion
 	}
 	running := s.admitting.Add(1)
@@ -66,10 +68,34 @@ func (s *Service) admitSettings(ctx context.Context, r mirror.Request) error {
 		return cycle
 	}
 	// The mirror may be for the failback of some topics, while the source still follows the others.
-	if _, err := findPromoted(ctx, source, s.cfg.ClusterID); err == nil {
+	if _, _, err := findPromoted(ctx, source, s.cfg.ClusterID); err == nil {
 		return nil
 	}
 	return cycle
+}
+
+// admitSwitch rejects a switch if the source is known to hide selected topics from the mirror. A failed check stops nothing.
+// The sync itself delays a promotion for the topics and groups that it can list, but not copy.
+func (s *Service) admitSwitch(ctx context.Context, r mirror.Request) error {
+	m, exists := mirror.Lookup(s.cfg.Image(), r.Mirror)
+	selection, err := newSelection(m.Settings)
+	if !exists || m.Switch != "" || err != nil {
+		return nil
+	}
+	source, err := s.cfg.Source(m.Name, m.Settings)
+	if err != nil {
+		return nil
+	}
+	defer source.Close()
+	catalog, err := source.Catalog(ctx, nil)
+	if err != nil {
+		return nil
+	}
+	if hidden, _ := HiddenTopics(ctx, source, catalog, selection.selectsTopic, nil); len(hidden) > 0 {
+		return fmt.Errorf("%w: the source's ACLs hide %d of the selected topics from the mirror; allow its principal READ and "+
+			"DESCRIBE_CONFIGS on them, or use tidemark mirrors alter --exclude-topics", mirror.ErrLeftBehind, len(hidden))
+	}
+	return nil
 }
 
 // admitFailback keeps live production from becoming read-only.
@@ -123,7 +149,7 @@ func (s *Service) checkQuiet(ctx context.Context, access mirror.Settings, ages m
 		return err
 	}
 	defer source.Close()
-	promoted, err := findPromoted(ctx, source, s.cfg.ClusterID)
+	promoted, _, err := findPromoted(ctx, source, s.cfg.ClusterID)
 	if err != nil {
 		return err
 	}
@@ -138,7 +164,7 @@ func (s *Service) checkQuiet(ctx context.Context, access mirror.Settings, ages m
 
 // admitDeletion keeps the forks until every coordinator is available to limit its offsets to them.
 func (s *Service) admitDeletion(ctx context.Context, r mirror.Request) error {
-	const advice = "so its groups could skip the records after the fork; delete the mirror once it has recovered"
+	const advice = "so its groups could skip the records after the fork; repeat the command once it has recovered"
 	img := s.cfg.Image()
 	hasFork := func(topic string) bool { return !mirror.IsReadOnly(img, topic) }
 	if !slices.ContainsFunc(mirror.Topics(img, r.Mirror), hasFork) {

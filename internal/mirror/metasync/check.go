@@ -74,7 +74,7 @@ func (s *Service) Check(ctx context.Context, c ops.SourceCheck) (out report.Mirr
 	}
 	topics := selection.topicsOf(catalog)
 	if c.Failback {
-		if out.Failback, err = findPromoted(ctx, source, s.cfg.ClusterID); err != nil {
+		if out.Failback, out.HiddenPromoted, err = findPromoted(ctx, source, s.cfg.ClusterID); err != nil {
 			return out, err
 		}
 		// These ages are compared with the promotion's, so an earlier sample could date a write after the failover.
@@ -98,24 +98,26 @@ func (s *Service) Check(ctx context.Context, c ops.SourceCheck) (out report.Mirr
 	if err == nil && (c.Failback || c.Reverse) {
 		out.Shorter, err = s.shorterRetention(ctx, source, c.Settings, topics)
 	}
-	s.checkGroupsAndACLs(ctx, source, c.Settings, selection, &out)
+	s.checkGroupsAndACLs(ctx, source, c, catalog, selection, &out)
 	out.Problems = bounded(out.Problems)
 	return out, err
 }
 
-// findPromoted returns the source's mirror of this cluster, or several of them as one.
-func findPromoted(ctx context.Context, source Cluster, clusterID string) (found *report.Mirror, err error) {
+// findPromoted returns the source's mirror of this cluster, or several of them as one. hidden counts their topics that
+// the principal may not describe.
+func findPromoted(ctx context.Context, source Cluster, clusterID string) (found *report.Mirror, hidden int, err error) {
 	all, err := source.Mirrors(ctx)
 	if err != nil {
-		return nil, atSource(err)
+		return nil, 0, atSource(err)
 	}
 	for _, m := range all {
 		if m.SourceClusterID != clusterID {
 			continue
 		}
 		if m, err = source.Mirror(ctx, m.Name); err != nil {
-			return nil, atSource(err)
+			return nil, 0, atSource(err)
 		}
+		hidden += m.TopicCount - len(m.Topics)
 		m.Topics = slices.DeleteFunc(m.Topics, func(t report.MirrorTopic) bool { return t.State != mirror.Promoted })
 		switch {
 		case len(m.Topics) == 0:
@@ -127,12 +129,16 @@ func findPromoted(ctx context.Context, source Cluster, clusterID string) (found 
 			found.ACLBaseline = append(found.ACLBaseline, m.ACLBaseline...)
 		}
 	}
+	if found == nil && hidden > 0 {
+		return nil, 0, errors.New("the mirror's principal may not describe the promoted topics in the source; allow it READ and " +
+			"DESCRIBE_CONFIGS on them")
+	}
 	if found == nil {
-		return nil, fmt.Errorf("the source has no promoted topic that was a mirror of this cluster (%s); a failback follows a "+
+		return nil, 0, fmt.Errorf("the source has no promoted topic that was a mirror of this cluster (%s); a failback follows a "+
 			"promoted cluster that still has its mirror; to end a drill or undo a failover of this cluster, run tidemark mirrors revert",
 			clusterID)
 	}
-	return found, nil
+	return found, hidden, nil
 }
 
 func (s *Service) checkTopics(ctx context.Context, source *ops.Admin, c ops.SourceCheck, topics []ops.TopicState,
@@ -179,8 +185,9 @@ func (s *Service) checkTopics(ctx context.Context, source *ops.Admin, c ops.Sour
 	return nil
 }
 
-func (s *Service) checkGroupsAndACLs(ctx context.Context, source *ops.Admin, settings mirror.Settings, selection selection,
-	out *report.MirrorCheck) {
+func (s *Service) checkGroupsAndACLs(ctx context.Context, source *ops.Admin, c ops.SourceCheck, catalog ops.Catalog,
+	selection selection, out *report.MirrorCheck) {
+	settings := c.Settings
 	fail := func(step, group string, err error) {
 		out.Problems = append(out.Problems, problem(step, "", group, err))
 	}
@@ -191,12 +198,17 @@ func (s *Service) checkGroupsAndACLs(ctx context.Context, source *ops.Admin, set
 		}
 		groups = slices.DeleteFunc(groups, func(g ops.GroupSummary) bool { return !selection.groups.selects(g.ID) })
 		sample := bounded(groups)
+		if c.AllGroups && err == nil {
+			sample, out.ReadableGroups = groups, []uint64{}
+		}
 		for i, err := range ops.ForEach(len(sample), func(i int) error {
 			_, err := source.Committed(ctx, sample[i].ID, false)
 			return err
 		}) {
-			if _, denied := errors.AsType[*ops.AuthorizationError](err); denied {
+			if isDenied(err) {
 				fail("offsets", sample[i].ID, atSource(err))
+			} else if out.ReadableGroups != nil {
+				out.ReadableGroups = append(out.ReadableGroups, GroupHash(sample[i].ID))
 			}
 		}
 		if out.Groups = len(groups); len(groups) == 0 {
@@ -210,7 +222,10 @@ func (s *Service) checkGroupsAndACLs(ctx context.Context, source *ops.Admin, set
 		return
 	}
 	defer local.Close()
-	if users := bounded(missingUsers(ctx, source, local)); len(users) > 0 {
+	var ready readiness
+	ready.check(ctx, source, local, catalog, selection, followingTopics(s.cfg.Image(), c.Mirror))
+	out.Readiness = &ready.MirrorReadiness
+	if users := ready.MissingUsers; len(users) > 0 {
 		out.Warnings = append(out.Warnings, "SCRAM credentials cannot be copied; create these users here: "+strings.Join(users, ", "))
 	}
 	if !settings.ACLs {

@@ -13,6 +13,8 @@ import (
 // Cluster has the requests that a round sends. *ops.Admin implements and documents them.
 type Cluster interface {
 	Catalog(ctx context.Context, names []string) (ops.Catalog, error)
+	StoredTopics(ctx context.Context) ([]string, error)
+	DeniedTopics(ctx context.Context, names []string) ([]string, error)
 	LogBounds(ctx context.Context, bound ops.Bound, epochs map[model.TopicPartition]int32) (map[model.TopicPartition]ops.LogEnd, error)
 	Mirrors(ctx context.Context) ([]report.Mirror, error)
 	Mirror(ctx context.Context, name string) (report.Mirror, error)

@@ -86,21 +86,24 @@ func storedCoverage(img *metadata.Image, name string) *report.MirrorCoverage {
 
 // encodeCoverage shortens the lists to fit a config value. It returns "" if the copy lacks nothing.
 func encodeCoverage(c report.MirrorCoverage) string {
-	if c.UncopiedCount+c.FewerReplicasCount == 0 {
+	if c.UncopiedCount+c.FewerReplicasCount+c.HiddenTopics+c.WeakerCount+len(c.MissingUsers) == 0 {
 		return ""
 	}
+	c.Visibility = "" // a failed request must not cause a metadata record
 	for {
 		text, _ := json.Marshal(c) // strings and numbers only
 		if len(text) <= metadata.MaxStringBytes/2 {
 			return string(text)
 		}
 		c.Uncopied, c.FewerReplicas = c.Uncopied[:len(c.Uncopied)/2], c.FewerReplicas[:len(c.FewerReplicas)/2]
+		c.Weaker, c.MissingUsers = c.Weaker[:len(c.Weaker)/2], c.MissingUsers[:len(c.MissingUsers)/2]
 	}
 }
 
 // storeCoverage keeps what the copy lacks for a sync that starts after the source is lost. A failure is no problem of the round,
 // because the brokers of an existing mirror may lack the permission.
 func (r *round) storeCoverage(ctx context.Context) {
+	r.coverage.MirrorReadiness = r.readiness.MirrorReadiness
 	name, text := coverageConfig(r.name), encodeCoverage(*r.coverage)
 	changing := r.grew || len(r.drained) > 0
 	if changing || text == r.img.Configs[mirror.Resource()][name] || r.began.Sub(r.storeFailedAt) < refreshAfter {

@@ -1,6 +1,6 @@
 // Package metasync copies what a cluster mirror needs besides records: topics, partitions, configs, group offsets and
 // ACLs. It also finishes a planned promotion, and runs the requests that need the source's credentials: the access
-// check (check.go) and the comparison of logs (verify.go).
+// check (check.go) and the comparison of logs (verify.go). The readiness check (readiness.go) runs both in the rounds and on request.
 //
 // The active broker with the lowest ID runs one worker for each mirror. A worker is a client of both clusters, through
 // package ops, and acts in this cluster with the broker's own principal.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -44,6 +45,8 @@ type fakeCluster struct {
 	raw     []byte // replaces the body of Metadata responses
 	mirror  report.Mirror
 	changes []string // that the sync has requested, in order
+	hidden  []string // topics that the principal may not describe
+	denials int      // of those
 	queue   *fakeQueue
 	state   string // of the group; "" for Empty
 	fetched func() // runs before it responds to OffsetFetch
@@ -100,7 +103,7 @@ func (c *fakeCluster) serve(nc net.Conn) {
 var fakeVersions = map[kmsg.Key]int16{kmsg.ApiVersions: 3, kmsg.Metadata: 8, kmsg.ListOffsets: 5, kmsg.FindCoordinator: 2,
 	kmsg.ListGroups: 4, kmsg.OffsetFetch: 7, kmsg.OffsetCommit: 7, kmsg.DescribeConfigs: 2, kmsg.IncrementalAlterConfigs: 1,
 	kmsg.DescribeACLs: 2, kmsg.CreateACLs: 2, kmsg.DeleteACLs: 2, kmsg.DescribeQuorum: 0, kmsg.AlterPartitionAssignments: 0,
-	kmsg.DescribeShareGroupOffsets: 1, kmsg.AlterShareGroupOffsets: 0}
+	kmsg.DescribeShareGroupOffsets: 1, kmsg.AlterShareGroupOffsets: 0, kmsg.DescribeLogDirs: 2}
 
 func (c *fakeCluster) respond(request kmsg.Request) kmsg.Response { // flat switch
 	response, code := request.ResponseKind(), int16(0)
@@ -125,6 +128,15 @@ func (c *fakeCluster) respond(request kmsg.Request) kmsg.Response { // flat swit
 			}
 			resp.Topics = append(resp.Topics, t)
 		}
+		for _, t := range request.(*kmsg.MetadataRequest).Topics {
+			if slices.Contains(c.hidden, *t.Topic) {
+				c.denials++
+				resp.Topics = append(resp.Topics,
+					kmsg.MetadataResponseTopic{Topic: t.Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code})
+			}
+		}
+	case *kmsg.DescribeLogDirsResponse:
+		resp.Dirs = []kmsg.DescribeLogDirsResponseDir{c.logDir()}
 	case *kmsg.ListOffsetsResponse:
 		c.listOffsets(request.(*kmsg.ListOffsetsRequest), resp)
 	case *kmsg.FindCoordinatorResponse:
@@ -171,6 +183,17 @@ func (c *fakeCluster) respond(request kmsg.Request) kmsg.Response { // flat swit
 		c.record(request, response)
 	}
 	return response
+}
+
+// logDir also has a replica of a deleted topic.
+func (c *fakeCluster) logDir() (dir kmsg.DescribeLogDirsResponseDir) {
+	if c.denied[kmsg.DescribeLogDirs] {
+		return kmsg.DescribeLogDirsResponseDir{ErrorCode: kerr.KafkaStorageError.Code}
+	}
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(c.ends)), c.hidden, []string{"deleted"}) {
+		dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: name})
+	}
+	return dir
 }
 
 func (c *fakeCluster) listOffsets(req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {

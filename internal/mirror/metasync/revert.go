@@ -40,7 +40,8 @@ func (s *Service) checkRevert(ctx context.Context, source *ops.Admin, name strin
 		switch {
 		case state.Follows():
 		case !sameTopic(state, catalog, topic):
-			out.Problems = append(out.Problems, problem("topics", topic, "", errors.New("it was deleted or recreated in the source")))
+			out.Problems = append(out.Problems, problem("topics", topic, "", errors.New("it was deleted or recreated in the source, "+
+				"or the mirror may not describe it; to keep it here as an ordinary topic, run tidemark mirrors detach")))
 		case model.LeaderEpoch(catalog.Topics[topic].LeaderEpoch) >= state.PromotionEpoch:
 			out.Problems = append(out.Problems, problem("topics", topic, "", errors.New("the source has followed this cluster since "+
 				"the promotion; run tidemark mirrors switch on the source, or if it was promoted again, tidemark mirrors failback here")))

@@ -161,6 +161,7 @@ func (r *round) run(ctx context.Context) {
 		r.slow.problems, r.status.Problems = slices.Clone(r.status.Problems[before:]), r.status.Problems[:before]
 	}
 	r.maybePromote(ctx)
+	r.checkReadiness(ctx, slow)
 	r.storeCoverage(ctx)
 	r.traceOrigin(ctx)
 }

@@ -68,7 +68,6 @@ func affectsPromoted(a acl.ACL, promoted []string) bool {
 }
 
 func (r *round) syncSecurity(ctx context.Context, groups []string) {
-	r.slow.missingUsers = missingUsers(ctx, r.source, r.local)
 	// Until its failback is complete, a new reverse mirror does not know which ACLs belong to the source alone.
 	awaitsFailback := r.mirror.Reversed && len(r.topics) == 0
 	if r.mirror.ACLs && !r.mirror.Ended && !awaitsFailback {
@@ -76,26 +75,6 @@ func (r *round) syncSecurity(ctx context.Context, groups []string) {
 			r.fail("acls", "", "", err)
 		}
 	}
-}
-
-// missingUsers returns nil unless both clusters list their SCRAM users.
-func missingUsers(ctx context.Context, source, local Cluster) []string {
-	wanted, err := source.Credentials(ctx)
-	if err != nil || len(wanted) == 0 {
-		return nil
-	}
-	have, err := local.Credentials(ctx)
-	if err != nil {
-		return nil
-	}
-	missing := map[string]bool{}
-	for _, c := range wanted {
-		missing[clip(c.User)] = true
-	}
-	for _, c := range have {
-		delete(missing, c.User)
-	}
-	return slices.Sorted(maps.Keys(missing))
 }
 
 func (r *round) syncACLs(ctx context.Context, groups []string) error {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tidemark/internal/mirror"
+	"tidemark/internal/model"
 	"tidemark/internal/ops"
 	"tidemark/internal/pattern"
 )
@@ -37,7 +38,16 @@ func newSelection(s mirror.Settings) (out selection, err error) {
 	return out, err
 }
 
+// Selectors returns whether the settings select a topic, and a group. The functions are not safe for concurrent use.
+func Selectors(settings mirror.Settings) (topic, group func(name string) bool, err error) {
+	s, err := newSelection(settings)
+	return s.selectsTopic, s.groups.selects, err
+}
+
 func (f filter) selects(name string) bool {
+	if strings.HasPrefix(name, model.DrillPrefix) { // a backup drill deletes its topics and groups again
+		return false
+	}
 	matches := func(p *pattern.Pattern) bool {
 		ok, _ := p.Match(name, func() error { return nil }) // fails only if aborted
 		return ok
@@ -45,10 +55,15 @@ func (f filter) selects(name string) bool {
 	return slices.ContainsFunc(f.include, matches) && !slices.ContainsFunc(f.exclude, matches)
 }
 
-// topicsOf returns the selected topics, sorted. Internal topics belong to their cluster, and not every source marks them.
+// selectsTopic leaves out the internal topics. They belong to their cluster, and not every source marks them.
+func (s selection) selectsTopic(name string) bool {
+	return !strings.HasPrefix(name, "__") && s.topics.selects(name)
+}
+
+// topicsOf returns the selected topics, sorted.
 func (s selection) topicsOf(c ops.Catalog) (selected []ops.TopicState) {
 	for _, name := range slices.Sorted(maps.Keys(c.Topics)) {
-		if t := c.Topics[name]; !t.Internal && !strings.HasPrefix(name, "__") && s.topics.selects(name) {
+		if t := c.Topics[name]; !t.Internal && s.selectsTopic(name) {
 			selected = append(selected, t)
 		}
 	}

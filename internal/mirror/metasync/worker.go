@@ -67,6 +67,7 @@ type worker struct {
 	behindCut    []report.MirrorRange
 	latestStarts []report.MirrorOffset
 	coverage     *report.MirrorCoverage
+	readiness    readiness
 	origin       *report.MirrorOrigin
 	originAt     time.Time
 
@@ -83,10 +84,10 @@ type worker struct {
 
 // slowResults are kept from one round that copies configs and ACLs to the next.
 type slowResults struct {
-	problems              []report.MirrorProblem
-	skipped, missingUsers []string
-	withheldACLs          int
-	upstream              []report.MirrorRoute
+	problems     []report.MirrorProblem
+	skipped      []string
+	withheldACLs int
+	upstream     []report.MirrorRoute
 }
 
 func newWorker(cfg Config, m mirror.Mirror, stop context.CancelFunc) *worker {
@@ -227,17 +228,20 @@ func (w *worker) publish(r *round) {
 	s.Problems = bounded(append(s.Problems, w.slow.problems...))
 	notes := map[report.GroupNote]int{}
 	s.Notes = slices.DeleteFunc(s.Notes, func(g report.MirrorGroup) bool { notes[g.Note]++; return notes[g.Note] > report.MaxMirrorItems })
-	maps.DeleteFunc(w.late, func(tp partition, _ mirror.Range) bool { return r.topics[tp.Topic].State == "" }) // deleted here
+	maps.DeleteFunc(w.late, func(tp partition, _ mirror.Range) bool {
+		t, mirrored := r.topics[tp.Topic]
+		return !mirrored || t.Follows() // after a revert, the mirror copies these records
+	})
 	for _, tp := range slices.SortedFunc(maps.Keys(w.late), partition.Compare) {
 		s.Late = append(s.Late, report.MirrorRange{Topic: tp.Topic, Partition: tp.Partition, Range: w.late[tp]})
 		s.LateRecords += int64(w.late[tp].To - w.late[tp].From)
 	}
 	s.Late, s.LateCheckedAt = bounded(s.Late), w.lateChecked
-	s.SkippedConfigs, s.MissingUsers = bounded(w.slow.skipped), bounded(w.slow.missingUsers)
+	s.SkippedConfigs, s.MissingUsers = bounded(w.slow.skipped), w.readiness.MissingUsers
 	s.HeldBy, s.LatestShareStarts, s.Origin = w.heldBy, w.latestStarts, w.origin
 	if w.coverage != nil {
 		s.Coverage = new(*w.coverage)
-		s.Coverage.BehindCut = bounded(w.behindCut)
+		s.Coverage.BehindCut, s.Coverage.MirrorReadiness = bounded(w.behindCut), w.readiness.MirrorReadiness
 	}
 	s.WithheldACLs, s.Upstream = w.slow.withheldACLs, w.slow.upstream
 	if w.gains(r) {

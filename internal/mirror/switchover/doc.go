@@ -16,4 +16,5 @@
 //  2. A fence is lifted only after the standby's controller has confirmed that this switch will never promote, or by ForceUnfence.
 //  3. A switch reverses only topics that are still fenced, so it discards no record.
 //  4. A revert sends nothing to the source but reads.
+//  5. A switch does not begin while a selected topic or group is known to stay behind (leftbehind.go).
 package switchover

@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/mirror"
+	"tidemark/internal/mirror/metasync"
 	"tidemark/internal/ops"
 )
 
@@ -40,12 +41,15 @@ type Switch struct {
 	Resumes  bool     `json:"resumes"`
 	Finished bool     `json:"finished"`
 	Warnings []string `json:"warnings,omitempty"`
+	// Readiness is nil unless the standby has checked it for this switch.
+	Readiness *report.MirrorReadiness `json:"readiness,omitempty"`
 	// FencedMs is the time from this command's first fence until the standby was writable.
 	FencedMs int64 `json:"fencedMs,omitempty"`
 
 	clusters Clusters
 	id       string
 	reverse  report.Mirror // as it was when the switch was planned; zero if it did not exist
+	pending  []string      // the topics that the mirror had yet to add then
 	progress
 }
 
@@ -156,6 +160,12 @@ func (s *Switch) validate(ctx context.Context, m *report.Mirror, o Options) erro
 	if _, err := s.clusters.Source.AlterMirror(ctx, fence); err != nil {
 		return atSource(unsupported(err))
 	}
+	compared, err := s.checkComplete(ctx, m)
+	if err != nil {
+		return err
+	}
+	s.Topics, s.pending = slices.Concat(s.Topics, compared.pending), compared.pending
+	slices.Sort(s.Topics)
 	check, err := s.clusters.Source.CheckSource(ctx, ops.SourceCheck{Mirror: s.ReverseMirror, Settings: s.ReverseSettings, Reverse: true})
 	if err == nil && check.SourceClusterID != s.To {
 		err = fmt.Errorf("the address leads to cluster %.40q", check.SourceClusterID)
@@ -183,7 +193,31 @@ func (s *Switch) validate(ctx context.Context, m *report.Mirror, o Options) erro
 			s.Warnings = append(s.Warnings, "the reverse mirror also selects this cluster's topic "+t.Topic)
 		}
 	}
+	s.Warnings = append(s.Warnings, s.checkReverseAccess(m, check)...)
 	return checkHealthy(m)
+}
+
+// checkReverseAccess warns of the topics that this cluster's ACLs hide from the reverse mirror.
+func (s *Switch) checkReverseAccess(m *report.Mirror, check report.MirrorCheck) []string {
+	selects, _, err := metasync.Selectors(s.ReverseSettings)
+	if err != nil {
+		return nil // the source's check has rejected the patterns
+	}
+	listed := checkedTopics(check)
+	hidden := slices.DeleteFunc(topicsOf(m), func(name string) bool { return listed[name] || !selects(name) })
+	if len(hidden) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("after the switch, the source cannot copy %d of the topics, such as %s; in this cluster, allow the "+
+		"principal of --reverse-credentials READ and DESCRIBE_CONFIGS on them", len(hidden), hidden[0])}
+}
+
+func checkedTopics(check report.MirrorCheck) map[string]bool {
+	names := map[string]bool{}
+	for _, t := range check.Topics {
+		names[t.Topic] = true
+	}
+	return names
 }
 
 // checkHealthy rejects a partition that cannot be drained without an operator.

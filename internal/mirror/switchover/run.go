@@ -47,7 +47,8 @@ func permanentf(format string, args ...any) error { return permanentError{fmt.Er
 func isPermanent(err error) bool {
 	_, permanent := errors.AsType[permanentError](err)
 	_, denied := errors.AsType[*ops.AuthorizationError](err)
-	return permanent || denied || errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidRequest)
+	_, incomplete := errors.AsType[*LeftBehindError](err)
+	return permanent || denied || incomplete || errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidRequest)
 }
 
 // Run performs the switch through restarts of either cluster, and reports what it waits for. Open transactions get grace to finish.
@@ -76,7 +77,7 @@ func (s *Switch) Run(ctx context.Context, grace, timeout time.Duration, show fun
 		case timeout > 0 && time.Since(began) > timeout:
 			return s.abandon(ctx, fmt.Errorf("--timeout %v expired (%s)", timeout, waitsFor))
 		case timeout == 0 && !s.fencedAt.IsZero() && time.Since(s.fencedAt)-grace > fencedMax:
-			return s.abandon(ctx, fmt.Errorf("the source was fenced for more than %v (%s)", fencedMax, waitsFor))
+			return s.abandon(ctx, fmt.Errorf("the source rejected writes for more than %v (%s)", fencedMax, waitsFor))
 		}
 		select {
 		case <-ctx.Done():
@@ -91,7 +92,7 @@ func (s *Switch) abandon(ctx context.Context, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 	defer cancel()
 	if err := s.cancel(ctx, s.id, false); err != nil {
-		return fmt.Errorf("the switch is incomplete, and the source may be fenced; run the command again: %w", errors.Join(cause, err))
+		return fmt.Errorf("the switch is incomplete, and the source may reject writes; run the command again: %w", errors.Join(cause, err))
 	}
 	return fmt.Errorf("the switch was cancelled, and the source remains the writer: %w", cause)
 }
@@ -132,6 +133,14 @@ func (s *Switch) begin(ctx context.Context, m *report.Mirror) (waitsFor string, 
 			return fmt.Sprintf("waiting for the consumers of group %s in this cluster to stop; to keep them and their offsets, use "+
 				"tidemark mirrors alter --exclude-groups", n.Group), nil
 		}
+	}
+	// The plan may have waited long for its confirmation, or for the copy. // invariant 5
+	c, err := s.checkComplete(ctx, m)
+	if err != nil {
+		return "", err
+	}
+	if topic := s.awaitedTopic(c, m); topic != "" {
+		return "waiting for the mirror to add topic " + topic, nil
 	}
 	_, err = s.clusters.Standby.AlterMirror(ctx, s.request(mirror.BeginSwitch))
 	s.begun = err == nil
@@ -192,7 +201,7 @@ func (s *Switch) fenceAndDrain(ctx context.Context, m *report.Mirror, grace time
 	}
 	f := reverse.Fence
 	if f == nil || f.Switch != s.id || f.TopicCount < len(next.Topics) || next.Closed && !f.Closed {
-		return "fencing the source", nil
+		return "blocking writes in the source", nil
 	}
 	open := max(f.Transactions, len(f.Producers))
 	idle := open == 0 && len(f.Pending) == 0
@@ -203,7 +212,7 @@ func (s *Switch) fenceAndDrain(ctx context.Context, m *report.Mirror, grace time
 		next.Closed, next.Producers = true, f.Producers
 		return "", s.setFence(ctx, next)
 	case len(f.Pending) > 0:
-		return fmt.Sprintf("waiting for broker %d of the source to apply the fence", f.Pending[0]), nil
+		return fmt.Sprintf("waiting for broker %d of the source to block writes", f.Pending[0]), nil
 	case open > 0:
 		return fmt.Sprintf("waiting for open transactions in the source: %d", open), nil
 	case !s.settled: // a leader may have reported its end before another broker's coordinator wrote a last marker

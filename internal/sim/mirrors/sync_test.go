@@ -128,6 +128,10 @@ func (a *admin) SetConfigs(context.Context, ops.ConfigResource, map[string]*stri
 
 func (a *admin) Mirrors(context.Context) ([]report.Mirror, error) { return nil, nil }
 
+func (a *admin) StoredTopics(context.Context) ([]string, error) { return nil, nil }
+
+func (a *admin) DeniedTopics(context.Context, []string) ([]string, error) { return nil, nil }
+
 func (a *admin) Credentials(context.Context, ...string) ([]ops.Credential, error) { return nil, nil }
 
 func (a *admin) EachTopicConfigs(context.Context, []string) (map[string][]ops.ConfigEntry, map[string]error) {
