@@ -161,7 +161,7 @@ func (w *world) replaceCluster(store string) (lost *site) {
 	lost = w.active
 	w.loseSite()
 	w.dropStandby()
-	w.active = w.newSite(store)
+	w.active, w.tenants = w.newSite(store), nil
 	return lost
 }
 
@@ -249,6 +249,7 @@ func (w *world) copyDisks() {
 func (w *world) restoreDisks() {
 	w.stopApplications()
 	w.coldCopy(".copy", "")
+	w.tenants = nil
 	w.active.rewound = append(w.active.rewound, time.Now())
 	for _, topic := range topics {
 		w.ledger.rewind(topic, w.active.diskCopy.records)

@@ -35,8 +35,8 @@ func (w *world) checkLostFound(s *site) {
 	}
 	found, where := tally{}, fmt.Sprintf("the lost-found export of $%s", s.name)
 	w.ledger.each(func(e *entry) {
-		leftBehind := s.abandoned.of(e.id) == required && e.promise == optional && e.topic != accounts
-		if leftBehind && !exported[e.id] {
+		abandoned := s.abandoned.of(e.id) == required && e.promise == optional && e.topic != accounts
+		if abandoned && !exported[e.id] {
 			found.add(lostRecord, e.partition, e.offset, "discarded, but not in "+where)
 		}
 		if e.topic == invoices && e.promise == forbidden && exported[e.id] {

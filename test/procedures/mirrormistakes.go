@@ -79,10 +79,12 @@ func (w *world) beginSlowInvoice() (commit func()) {
 	}
 }
 
+const takenPrefix = "taken-"
+
 // selectTakenName adds a topic to the mirror whose name the standby already uses. Unless the failover plan names
 // that topic, the standby must have its records.
 func (w *world) selectTakenName() {
-	s, p := w.standby, partition{fmt.Sprint("taken-", w.steps), 0}
+	s, p := w.standby, partition{fmt.Sprint(takenPrefix, w.steps), 0}
 	w.run(s, "mirrors alter %s --topics '%s|%s'", s.mirror, topicPattern(), p.topic)
 	for _, each := range []*site{s, w.active} {
 		w.run(each, "topics create %s --partitions 1 --replication-factor %d", p.topic, replicas)

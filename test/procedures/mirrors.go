@@ -46,7 +46,7 @@ func changeRoles(m mirrorState) func(*state) {
 
 // mirrorStatus is the result of tidemark mirrors describe.
 type mirrorStatus struct {
-	StoppedPartitions, UnknownPartitions, PartitionCount int
+	StoppedPartitions, UnknownPartitions int
 
 	LagMs  int64
 	Sync   struct{ Rounds int }
@@ -66,7 +66,13 @@ func (w *world) awaitMirror(what string, reached func(mirrorStatus) bool) (statu
 		if err := w.query(w.standby, &status, "mirrors describe %s", w.standby.mirror); err != nil {
 			return err
 		}
-		return unless(status.PartitionCount == len(partitions) && reached(status), "it shows %+v", status)
+		count := 0
+		for _, t := range status.Topics {
+			if !strings.HasPrefix(t.Topic, tenantPrefix) {
+				count += len(t.Partitions)
+			}
+		}
+		return unless(count == len(partitions) && reached(status), "it shows %+v", status)
 	})
 	return status
 }
@@ -84,10 +90,13 @@ func (w *world) repairMirror() {
 
 // awaitACLSync waits for as long as the manual says that copying ACLs takes.
 func (w *world) awaitACLSync() {
-	const rounds = 8 // every sixth round, and those that are running at either end
+	w.awaitRounds(8) // every sixth round, and those that are running at either end
+}
+
+func (w *world) awaitRounds(rounds int) {
 	first := w.awaitMirror("every topic", func(mirrorStatus) bool { return true }).Sync.Rounds
-	pause(w.ctx, rounds*beat)
-	w.awaitMirror("that the ACLs were synchronized", func(m mirrorStatus) bool {
+	pause(w.ctx, time.Duration(rounds)*beat)
+	w.awaitMirror("further rounds of the sync", func(m mirrorStatus) bool {
 		first = min(first, m.Sync.Rounds) // the count restarts when the sync moves
 		return m.Sync.Rounds >= first+rounds
 	})
@@ -146,6 +155,7 @@ func (w *world) moveApplications() {
 func (w *world) switchOver() {
 	s := w.standby
 	w.repairMirror()
+	plan := w.run(s, "mirrors switch %s --dry-run", s.mirror).text
 	w.followWarnings(s, w.change(s, "mirrors switch %s --yes", s.mirror))
 	w.checkFenced(w.active)
 	if w.active.mirror == "" {
@@ -154,6 +164,7 @@ func (w *world) switchOver() {
 	w.note("stop the applications")
 	w.deployment.stop(time.Second)
 	w.moveApplications()
+	w.moveTenants(statedUsers.FindString(plan), true) // no warning excuses a missing topic
 }
 
 // checkFenced requires the former writer to reject a write to each partition.
@@ -171,6 +182,7 @@ func (w *world) checkFenced(s *site) {
 func (w *world) cancelSwitch() {
 	s := w.standby
 	w.repairMirror()
+	w.run(s, "mirrors switch %s --dry-run", s.mirror)
 	cl := w.beginTransaction(w.ledger.add(partition{accounts, 0}, forbidden, 0))
 	w.try(s, "mirrors switch %s --transaction-grace 5m --timeout 3s --yes", s.mirror)
 	w.change(s, "mirrors switch %s --cancel --yes", s.mirror)
@@ -192,13 +204,15 @@ func (w *world) promote() {
 		w.try(s, "acls delete %s", denial) // the operator may have removed it on advice
 		s.denied = false
 	}
+	plan := w.run(s, "mirrors promote %s --dry-run", s.mirror).text
 	promote := func() { w.change(s, "mirrors promote %s --yes --wait", s.mirror) }
 	if w.mistake == straggler {
-		w.withStraggler(w.run(s, "mirrors promote %s --dry-run", s.mirror).text, promote)
+		w.withStraggler(plan, promote)
 	} else {
 		promote()
 	}
 	w.moveApplications()
+	w.moveTenants(plan, true)
 }
 
 var otherHistory = regexp.MustCompile(`^source-(diverged|truncated|topic-recreated)$`)
@@ -265,6 +279,7 @@ func (w *world) takeOver() {
 	status := w.awaitMirror("what is copied", func(mirrorStatus) bool { return true })
 	var plan failoverPlan
 	w.preview(s, &plan, "mirrors failover "+s.mirror)
+	announced := w.run(s, "mirrors failover %s --dry-run", s.mirror).text
 	w.note("the plan states %+v", plan)
 	incomplete := w.state.mirror == paused
 	for _, topic := range status.Topics {
@@ -298,6 +313,7 @@ func (w *world) takeOver() {
 	}
 	w.ledger.allowRepeats()
 	w.moveApplications()
+	w.moveTenants(announced, false)
 }
 
 func (w *world) failBack() {

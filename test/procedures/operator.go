@@ -53,13 +53,16 @@ func commandLine(s *site, line string) string {
 	if !offline.MatchString(line) && !strings.Contains(line, "--bootstrap-server") {
 		line += " --bootstrap-server $" + s.name
 	}
-	return strings.Join(strings.Fields(line), " ")
+	return strings.Join(strings.Fields(line+credentialFlags(line)), " ")
 }
 
 // invoke runs a command, and kills it after limit. No argument contains a space.
 func (w *world) invoke(s *site, line string, limit time.Duration) output {
 	line = os.Expand(commandLine(s, line), func(name string) string {
 		for _, other := range w.sites {
+			if other.name == name && userOf(line) != "" {
+				return other.securedAddress()
+			}
 			if other.name == name {
 				return other.address()
 			}
@@ -173,6 +176,9 @@ func (w *world) insist(s *site, line string, followed []string) output {
 		case advisedACL.MatchString(message) && !slices.Contains(followed, message):
 			followed = append(followed, message)
 			w.followWarnings(s, out)
+		case advisedGrant.MatchString(message) && !slices.Contains(followed, message):
+			followed = append(followed, message)
+			w.run(w.active, "acls add --principal User:%s %s", mirrorUser, advisedGrant.FindStringSubmatch(message)[1])
 		case repair != "" && mayFollow(followed, repair):
 			followed = append(followed, repair)
 			w.insist(s, repair, followed)
@@ -253,6 +259,9 @@ func (w *world) followFindings(s *site) {
 		}
 	}
 }
+
+// advisedGrant matches the ACL that a mirror lacks in its source.
+var advisedGrant = regexp.MustCompile(`tidemark acls add --principal PRINCIPAL (--operation \S+(?: --topic \S+)+)`)
 
 var advisedACL = regexp.MustCompile(`tidemark acls delete(?: --deny| --prefix| --[a-z-]+ [^\s;]*[^\s.;,])+`)
 

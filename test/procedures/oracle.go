@@ -22,6 +22,7 @@ const (
 	revokedGrant   rule = "revoked grant in force"
 	lostGrant      rule = "lost grant"
 	weakerTopic    rule = "weaker topic"
+	leftBehind     rule = "left behind unannounced"
 	unavailable    rule = "unavailable"
 	deadEnd        rule = "dead end" // a procedure neither completes nor gives a next step that works
 	falseReport    rule = "false report"

@@ -62,10 +62,10 @@ func (w *world) savepoint() savepoint {
 	return savepoint{w.ledger.snapshot(), slices.Clone(w.granted)}
 }
 
-// settings secure the applications' listener and shorten the intervals that a run waits for. Nodes and commands
-// use the other listeners, as a super user.
+// settings secure the applications' listener and shorten the intervals that a run waits for. Nodes, and commands
+// without a role, use the other listeners, as a super user.
 func (s *site) settings() []string {
-	users := []string{adminUser, applicationUser}
+	users := append(toolUsers(), adminUser, applicationUser)
 	for i := range standingGrants + stepsMax {
 		users = append(users, reader(i))
 	}
@@ -79,7 +79,7 @@ func (s *site) settings() []string {
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:" + adminUser,
 		"remote.log.storage.system.enable=true", storeRoot + s.store, storePrefix,
 		"remote.log.manager.task.interval.ms=500", "remote.log.manager.task.retry.backoff.max.ms=1000",
-		"tidemark.remote.storage.audit.interval.ms=3000",
+		"tidemark.remote.storage.audit.interval.ms=3000", "tidemark.mirror.credentials.dir=" + filepath.Dir(s.dir),
 		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
 		"rlmm.config.remote.log.metadata.topic.num.partitions=1", "tidemark.log.dir.reserve.bytes=0",
 		"log.initial.task.delay.ms=0", "log.retention.check.interval.ms=500", "log.cleaner.backoff.ms=2000",
@@ -122,6 +122,7 @@ func (w *world) newSite(store string) *site {
 		}
 	}
 	w.start(s, s.members...)
+	w.grantRoles(s)
 	w.run(s, "config set --cluster tidemark.placement.max.disk.percent=100 --yes") // the host's disk may be nearly full
 	return s
 }
@@ -145,6 +146,15 @@ func (s *site) address() string {
 	var addresses []string
 	for _, n := range s.Nodes[:replicas] {
 		addresses = append(addresses, n.Addr())
+	}
+	return strings.Join(addresses, ",")
+}
+
+// securedAddress is address for the listener with SASL.
+func (s *site) securedAddress() string {
+	var addresses []string
+	for _, n := range s.Nodes[:replicas] {
+		addresses = append(addresses, cluster.Loopback(n.External))
 	}
 	return strings.Join(addresses, ",")
 }
@@ -201,7 +211,7 @@ func (w *world) configureShareGroup() {
 
 func topicFlags() string { return "--topic " + strings.Join(topics, " --topic ") }
 
-func topicPattern() string { return strings.Join(topics, "|") }
+func topicPattern() string { return strings.Join(topics, "|") + "|" + tenantPrefix + ".*" }
 
 func reader(i int) string { return fmt.Sprint("reader", i) }
 

@@ -47,6 +47,7 @@ type world struct {
 	ledger          *ledger
 	readers         int      // principals that ever had a grant
 	granted         []string // those that have it now, oldest first
+	tenants         []tenant // oldest first
 }
 
 // options are for investigating a failure.
@@ -108,6 +109,7 @@ func isolate(f func()) {
 }
 
 func (w *world) play(s sequence) {
+	w.writeClientFiles()
 	w.active = w.newSite("")
 	w.install()
 	w.startApplications()
@@ -119,7 +121,9 @@ func (w *world) play(s sequence) {
 		w.steps++
 		w.note("--- step %d: %s", w.steps, step)
 		// A step's choices do not depend on the other steps, so shrinking preserves them.
-		w.random = rand.New(rand.NewPCG(s.seed, uint64(crc32.ChecksumIEEE([]byte(step.name)))))
+		stream := uint64(crc32.ChecksumIEEE([]byte(step.name)))
+		w.random = rand.New(rand.NewPCG(s.seed, stream))
+		w.changeTenants(rand.New(rand.NewPCG(s.seed, ^stream)))
 		if w.state.mirror != paused { // a paused mirror promises nothing about ACLs
 			w.rotateGrants()
 		}
