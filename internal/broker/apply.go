@@ -252,10 +252,22 @@ func (b *Broker) place(changes []change, img *metadata.Image) (some bool) {
 			some = true
 		case errors.Is(err, logdir.ErrOffline):
 			b.cfg.Events.Emit(b.event(journal.ReplicaFailed, c.tp, "directory-offline", err.Error()))
+		case errors.Is(err, logdir.ErrUnopened) && img.MetadataVersion() >= levelDirs:
+			b.reportUnopened(c)
 		}
 	}
 	b.disks.Settle()
 	return some
+}
+
+// reportUnopened has the controller elect another replica in place of one whose log cannot be opened.
+func (b *Broker) reportUnopened(c *change) {
+	id := model.TopicIDPartition{TopicID: c.id, Partition: c.tp.Partition}
+	if c.new.Dir(b.cfg.Self) == model.LostDir {
+		b.dirq.confirmed(id, model.LostDir)
+	} else {
+		b.dirq.put(id, model.LostDir)
+	}
 }
 
 // split tells who is to lead from who is to follow; nobody leads without the

@@ -40,7 +40,6 @@ func (b *Broker) replicaFailed(r *logdir.Replica) {
 	}
 	if !b.reportLost(h) {
 		r.FailDir()
-		return
 	}
 	b.cfg.Fetchers.Remove([]model.TopicPartition{r.P.TP()})
 	b.resignUnavailable()

@@ -22,7 +22,7 @@ var (
 	// ErrDamaged means that a read begins in records that are known to be damaged on
 	// the disk. It is an ErrCorrupt.
 	ErrDamaged = fmt.Errorf("corrupt on disk: %w", ErrCorrupt)
-	// ErrIO means that the disk failed. The log refuses appends from then on,
+	// ErrIO means that the disk failed, or that the log is inconsistent. The log refuses appends from then on,
 	// and the failed operation is never retried: the kernel may have dropped
 	// the dirty pages.
 	ErrIO = errors.New("log storage error")

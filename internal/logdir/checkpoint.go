@@ -1,8 +1,6 @@
 package logdir
 
 import (
-	"errors"
-	"io/fs"
 	"path"
 
 	"tidemark/internal/commitlog"
@@ -44,6 +42,9 @@ func (d *Dir) checkpoint(name string, value func(*Replica) (model.Offset, bool))
 		return false
 	}
 	m := make(map[model.TopicPartition]model.Offset)
+	for _, u := range d.unopened() {
+		m[u.tp] = u.checkpoints[name]
+	}
 	for _, r := range d.ds.hosted.list() {
 		if !r.listedIn(d) {
 			continue
@@ -93,11 +94,7 @@ func (d *Dir) writeRecoveryPoints() {
 	}
 	for r, at := range moved {
 		if err := r.P.Log().Checkpointed(at); err != nil && d.ds.hosts(r) {
-			if !errors.Is(err, fs.ErrNotExist) {
-				d.fail(err)
-				return
-			}
-			r.failRemoved(err)
+			r.fail(err)
 		}
 		r.recorded.Store(int64(at) + 1)
 	}

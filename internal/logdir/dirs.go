@@ -135,6 +135,7 @@ type Dirs struct {
 	hosted replicas
 	stray  []strayDir
 
+	unopened    unopenedReplicas
 	moves       moves
 	unreachable map[model.TopicIDPartition]bool // may have moved to an offline directory
 
@@ -272,6 +273,9 @@ func (ds *Dirs) Stop() {
 // the marker that lets the next start skip recovery; epoch is this life's broker
 // epoch. Stop comes first.
 func (ds *Dirs) Close(clean bool, epoch model.BrokerEpoch) {
+	for _, u := range ds.unopened.list() { // like a stray, its log was not recovered
+		u.dir.openStrays = u.dir.openStrays || !u.dir.clean
+	}
 	for _, s := range ds.stray {
 		s.dir.openStrays = s.dir.openStrays || !s.dir.clean
 	}

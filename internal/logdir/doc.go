@@ -20,6 +20,7 @@
 //     the same name.
 //  5. During a move between directories, a crash leaves at least one complete copy under
 //     the replica's name, listed in its directory's checkpoints (mover.go, moverecovery.go).
+//  6. Only an error from the file system fails a directory. Any other fault stops one replica (Replica.fail, unopened.go).
 //
 // # Files
 //

@@ -3,9 +3,11 @@ package logdir
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math"
 	"sync"
+	"syscall"
 	"time"
 
 	"tidemark/internal/commitlog"
@@ -140,14 +142,14 @@ func (q *flushQueue) stop() {
 // Rolled queues a flush (partition.Storage).
 func (r *Replica) Rolled(_ *partition.Partition, upTo model.Offset) { r.Dir().flushes.put(r, upTo) }
 
-// Failed takes the directory offline (partition.Storage), unless the replica was just deleted.
+// Failed takes the replica or its directory offline (partition.Storage), unless the replica was just deleted.
 func (r *Replica) Failed(_ *partition.Partition, err error) {
 	if r.Dir().ds.hosts(r) {
 		r.fail(err)
 	}
 }
 
-// fail takes the replica's directory offline; for want of space the replica alone. That
+// fail takes the directory offline if its disk has failed, and otherwise only the replica. A lack of space
 // comes from a sync, as other operations wait for space: what it should have written
 // may be lost, so the log stands still until the next start recovers it.
 func (r *Replica) fail(err error) {
@@ -158,18 +160,24 @@ func (r *Replica) fail(err error) {
 		r.failAlone("start-snapshot-lost", err)
 	case errors.Is(err, fs.ErrNotExist):
 		r.failRemoved(err)
-	default:
+	case isFileSystemError(err):
 		r.Dir().fail(err)
+	default: // a retried request could meet the same fault on one broker after another
+		r.failAlone("log-inconsistent", err)
 	}
+}
+
+// isFileSystemError tells the errors of system calls from those that the log's contents or state have caused.
+func isFileSystemError(err error) bool {
+	var errno syscall.Errno
+	return errors.As(err, &errno) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrShortWrite)
 }
 
 // readFailed is commitlog.Options.OnReadError.
 func (r *Replica) readFailed(err error) {
-	if r.P != nil && errors.Is(err, fs.ErrNotExist) {
-		r.failRemoved(err)
-		return
+	if r.P != nil { // otherwise opening the log returns the error
+		r.fail(err)
 	}
-	r.Dir().fail(err)
 }
 
 func (r *Replica) failAlone(reason string, err error) {
@@ -187,8 +195,12 @@ func (r *Replica) failAlone(reason string, err error) {
 	})
 }
 
-// FailDir takes the whole directory of a failed replica offline, for the same reason.
-func (r *Replica) FailDir() { r.Dir().fail(*r.failure.Load()) }
+// FailDir takes the whole directory of a failed replica offline, if the file system caused the failure.
+func (r *Replica) FailDir() {
+	if err := *r.failure.Load(); isFileSystemError(err) {
+		r.Dir().fail(err)
+	}
+}
 
 // Flush returns when the log is on disk up to an offset, or says that it can't be.
 func (r *Replica) Flush(upTo model.Offset) error { return r.Dir().flushes.await(r, upTo) }

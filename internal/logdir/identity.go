@@ -2,11 +2,40 @@ package logdir
 
 import (
 	"errors"
+	"fmt"
 	"path"
+	"slices"
+	"strings"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
+	"tidemark/internal/partition"
+	"tidemark/internal/vfs"
 )
+
+var errNameTaken = errors.New("the file system ignores case")
+
+// adoptExisting reports whether a new replica has a directory already, which an operator may have copied here. One with
+// another topic ID becomes a stray. One whose name differs in case is another replica's, and the result is ErrUnopened.
+func (d *Dir) adoptExisting(o partition.Options) (bool, error) {
+	name := o.TP.String()
+	if exists, err := vfs.Exists(d.fs, path.Join(d.Path, name)); err != nil || !exists {
+		return false, err
+	}
+	names, err := d.fs.Names(d.Path)
+	if err != nil {
+		return false, err
+	}
+	i := slices.IndexFunc(names, func(other string) bool { return strings.EqualFold(other, name) })
+	if i >= 0 && !slices.Contains(names, name) {
+		return false, d.leaveUnopened(o, fmt.Errorf("%w, and %s belongs to another topic; delete topic %s and choose another name",
+			errNameTaken, path.Join(d.Path, names[i]), o.TP.Topic))
+	}
+	if ours, err := d.belongs(o.TP, o.TopicID); err != nil || ours {
+		return ours, err
+	}
+	return false, d.setAside(o.TP)
+}
 
 // belongs tells whether the directory of tp holds a replica of topic id. Another
 // topic's is set aside, and an empty replica takes its place, as which nobody may

@@ -118,7 +118,7 @@ func (d *Dir) loadedOne(tp model.TopicPartition, err error) {
 		d.ds.loads.mu.Lock()
 		defer d.ds.loads.mu.Unlock()
 		d.ds.stray = append(d.ds.stray, strayDir{d, tp})
-	case err != nil:
+	case err != nil && !errors.Is(err, ErrUnopened):
 		d.fail(fmt.Errorf("load %s: %w", tp, err))
 	}
 }

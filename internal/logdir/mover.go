@@ -68,7 +68,7 @@ func (m *move) blame(err error) {
 	case errors.Is(err, fs.ErrExist), errors.Is(err, fs.ErrNotExist), errors.Is(err, io.EOF): // files changed by hand
 	case source:
 		m.r.fail(err)
-	default:
+	case isFileSystemError(err):
 		m.to.fail(err)
 	}
 }

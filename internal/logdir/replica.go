@@ -14,7 +14,6 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/purgatory"
-	"tidemark/internal/vfs"
 )
 
 // ErrOffline: the directory in which a replica belongs doesn't work.
@@ -174,8 +173,10 @@ func (d *Dir) openReplica(o partition.Options) (*Replica, error) {
 			p, err = partition.Open(o)
 		}
 	}
-	if err != nil {
+	if isFileSystemError(err) {
 		return nil, err
+	} else if err != nil {
+		return nil, d.leaveUnopened(o, err)
 	}
 	r.P = p
 	if d.recoveryPoints[tp] > p.Log().Flushed() { // a crash came between a cut and its note, or took a tail that had been synced
@@ -217,19 +218,17 @@ func (d *Dir) replaceWithEmpty(tp model.TopicPartition, id model.TopicID) error 
 func (d *Dir) createReplica(o partition.Options) (*Replica, error) {
 	dir := path.Join(d.Path, o.TP.String())
 	d.forgetOld(o.TP)
-	there, err := vfs.Exists(d.fs, dir) // somebody may have copied one here
+	there, err := d.adoptExisting(o)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.fs.MkdirAll(dir); err != nil {
-		return nil, err
-	}
-	write := commitlog.BeginPartitionMetadata
-	if there {
-		write = commitlog.WritePartitionMetadata
-	}
-	if err := write(d.fs, dir, o.TopicID); err != nil {
-		return nil, err
+	if !there {
+		if err := d.fs.MkdirAll(dir); err != nil {
+			return nil, err
+		}
+		if err := commitlog.BeginPartitionMetadata(d.fs, dir, o.TopicID); err != nil {
+			return nil, err
+		}
 	}
 	d.unsettled = true
 	o.LogOptions.Empty = !there
@@ -254,10 +253,13 @@ func (ds *Dirs) Settle() {
 // and is wanted since. named is the directory that it belongs in, as far as that is
 // known. Of the options it takes the names, the settings, the configuration of the
 // log and those whom the partition asks; where and how the log is kept is up to
-// the directory. Any error but ErrOffline takes the directory offline. Settle comes
+// the directory. Any error but ErrOffline and ErrUnopened takes the directory offline. Settle comes
 // after the last one of a row.
 func (ds *Dirs) Place(named model.DirectoryID, o partition.Options) (*Replica, error) {
 	id := model.TopicIDPartition{TopicID: o.TopicID, Partition: o.TP.Partition}
+	if err := ds.checkUnopened(o); err != nil {
+		return nil, err
+	}
 	d := ds.pick(named, ds.preferred.take(o.TP, o.TopicID))
 	if d == nil || ds.unreachable[id] {
 		return nil, ErrOffline
@@ -265,7 +267,9 @@ func (ds *Dirs) Place(named model.DirectoryID, o partition.Options) (*Replica, e
 	lost := ds.lostUpTo(named, o.TP)
 	r, err := ds.placeIn(d, o)
 	if err != nil {
-		d.fail(err)
+		if !errors.Is(err, ErrUnopened) {
+			d.fail(err)
+		}
 		return nil, err
 	}
 	ds.hosted.add(r)
@@ -395,6 +399,7 @@ func (ds *Dirs) SetStrayAside() {
 		}
 	}
 	ds.stray = nil
+	ds.releaseUnopened()
 }
 
 func (d *Dir) setAside(tp model.TopicPartition) error {

@@ -19,7 +19,7 @@ type Status struct {
 	Known       bool
 	Disk        uint64                 // the same for directories that share this space; 0: not known
 	Replicas    []*partition.Partition // by topic and partition
-	Failed      []FailedReplica        // those of Replicas that have failed on their own
+	Failed      []FailedReplica        // the replicas that have failed on their own
 	Futures     []Future               // replicas that are moving here, in the same order
 	Strays      StrayCount
 }
@@ -53,6 +53,9 @@ func (ds *Dirs) status(measure func(*Dir) (free, total uint64, known bool)) []St
 			continue
 		}
 		out[i].Disk, out[i].Strays = d.disk, d.strayCount()
+		for _, u := range d.unopened() {
+			out[i].Failed = append(out[i].Failed, FailedReplica{TP: u.tp, Err: u.err})
+		}
 		free, total, known := measure(d)
 		out[i].Free, out[i].Total, out[i].Known = free, total, known
 		if out[i].Full = known && d.space.isFull(free, total); out[i].Full {
