@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"tidemark/internal/model"
 	"tidemark/internal/record"
@@ -12,7 +13,7 @@ import (
 // cleanBlock is how much of a rewritten segment is gathered before a write.
 const cleanBlock = 1 << 20
 
-// cleanWriter writes the segment that replaces a group of others.
+// cleanWriter writes one segment of a cleanOutput.
 type cleanWriter struct {
 	c       *compaction
 	s       *segment // its index stays on the heap until the files have their names
@@ -22,16 +23,18 @@ type cleanWriter struct {
 	pos     int64 // bytes written to the file
 	upper   model.Offset
 	next    model.Offset
-	changed bool // something differs from the original
+	end     model.Offset // after the last batch that was added
+	changed bool         // something differs from the original
 }
 
 // clean rewrites one group, which ends at upper, and puts the result in its place.
 func (c *compaction) clean(group []*segment, upper model.Offset) error {
-	w, err := c.newWriter(group[0], upper)
+	w, err := c.newWriter(group[0].base, upper, group[0].created)
 	if err != nil {
 		return err
 	}
 	w.changed = len(group) > 1
+	out := cleanOutput{w}
 	old := 0
 	before := int64(0)
 	for _, s := range group {
@@ -39,39 +42,42 @@ func (c *compaction) clean(group []*segment, upper model.Offset) error {
 		txns, err := s.readAborted()
 		if err == nil {
 			old += len(txns)
-			err = c.scan(s, 0, w.batch)
+			err = c.scan(s, 0, out.add)
 		}
 		if err != nil {
-			w.discard()
+			out.discard()
 			return err
 		}
 	}
-	if err := w.write(); err != nil {
-		w.discard()
+	if err := out.last().write(); err != nil {
+		out.discard()
 		return err
 	}
 	c.rep.Segments += len(group)
-	c.rep.SegmentsLeft++
-	c.rep.Bytes, c.rep.BytesLeft = c.rep.Bytes+before, c.rep.BytesLeft+w.pos
+	c.rep.SegmentsLeft += len(out)
+	c.rep.Bytes += before
+	for _, w := range out {
+		c.rep.BytesLeft += w.pos
+	}
 	kept := c.txns.kept
 	c.txns.kept = nil
-	if !w.changed && len(kept) == old { // the original is as good
-		w.discard()
+	if !out.last().changed && len(kept) == old { // the original is as good
+		out.discard()
 		return nil
 	}
-	if err := w.finish(kept, group[len(group)-1]); err != nil {
-		w.discard()
+	if err := out.finish(kept, group[len(group)-1]); err != nil {
+		out.discard()
 		return err
 	}
-	defer w.release()
-	return c.l.replace(c, group, w)
+	defer out.release()
+	return c.l.replace(c, group, out)
 }
 
-func (c *compaction) newWriter(first *segment, upper model.Offset) (*cleanWriter, error) {
-	s := newSegment(&c.l.env, first.base, first.created)
+func (c *compaction) newWriter(base, upper model.Offset, created time.Time) (*cleanWriter, error) {
+	s := newSegment(&c.l.env, base, created)
 	s.mem.Store(&memIndex{})
 	s.swap.Store(true)
-	w := &cleanWriter{c: c, s: s, upper: upper, next: first.base}
+	w := &cleanWriter{c: c, s: s, upper: upper, next: base}
 	w.remove()
 	f, err := c.l.fs.Create(w.name(logSuffix))
 	if err != nil {
@@ -89,25 +95,32 @@ func (c *compaction) newWriter(first *segment, upper model.Offset) (*cleanWriter
 
 func (w *cleanWriter) name(suffix string) string { return w.c.l.path(w.s.base, suffix+cleanedSuffix) }
 
-// batch decides about one batch of the originals.
-func (w *cleanWriter) batch(b record.Batch) error {
+// filter returns what is left of one batch of the originals, or nil.
+func (w *cleanWriter) filter(b record.Batch) (record.Batch, error) {
 	if !inOrder(b, w.next) || b.LastOffset() >= w.upper {
-		return fmt.Errorf("batch [%d, %d] in [%d, %d): %w", b.BaseOffset(), b.LastOffset(), w.next, w.upper, ErrCorrupt)
+		return nil, fmt.Errorf("batch [%d, %d] in [%d, %d): %w", b.BaseOffset(), b.LastOffset(), w.next, w.upper, ErrCorrupt)
 	}
 	w.next = b.NextOffset()
 	w.c.rep.RecordsRead += int64(b.Count())
 	out, err := w.c.filter(b, w.upper)
 	if err != nil {
-		return fmt.Errorf("batch [%d, %d]: %w: %w", b.BaseOffset(), b.LastOffset(), ErrCorrupt, err)
+		return nil, fmt.Errorf("batch [%d, %d]: %w: %w", b.BaseOffset(), b.LastOffset(), ErrCorrupt, err)
 	}
 	w.c.stampConverted(b, out)
 	if out == nil { // nothing of it is left; its offsets stay a gap
 		w.changed = true
-		return nil
+		return nil, nil
 	}
 	w.changed = w.changed || &out[0] != &b[0]
 	w.c.rep.RecordsLeft += int64(out.Count())
-	pos := w.pos + int64(len(w.buf))
+	return out, nil
+}
+
+func (w *cleanWriter) size() int64 { return w.pos + int64(len(w.buf)) }
+
+func (w *cleanWriter) add(out record.Batch) error {
+	pos := w.size()
+	w.end = out.NextOffset()
 	if pos+int64(len(out)) > maxSegmentBytes || out.LastOffset()-w.s.base > math.MaxInt32 {
 		return fmt.Errorf("compacted segment %d of %d bytes is too large to add %s: %w", w.s.base, pos, out, ErrCorrupt)
 	}

@@ -43,6 +43,8 @@ type CompactOptions struct {
 	Yield     func(Backlog)       // called after each write, and may wait for the disk; may be nil
 	Progress  func(CompactReport) // called about once per MiB read; may be nil
 	Stop      <-chan struct{}     // closed to interrupt it; may be nil
+
+	maxSegmentBytes int64 // replaces the constant in tests
 }
 
 // CompactReport describes a compaction, also while it runs.

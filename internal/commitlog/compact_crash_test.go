@@ -22,6 +22,7 @@ var compactScenarios = map[string][]func(l *Log) error{
 	"transactions": {puts(0, 0, 4), txnPuts(7, false), txnPuts(8, true), puts(0, 2, 4), roll, compactStep,
 		txnPuts(7, false), roll, compactStep},
 	"producer kept":     {txnPuts(7, false), puts(0, 0, 5), roll, compactKeeping(7, 2), puts(0, 0, 4), roll, compactKeeping(7, 2)},
+	"overflow":          {puts(0, 0, 2), txnPuts(7, false), roll, puts(0, 2, 1), roll, puts(0, 3, 1), roll, compactWithin(100)},
 	"small map":         {puts(1, 0, 12), roll, compactSmall, compactSmall},
 	"truncate, compact": {puts(1, 0, 10), roll, compactStep, cut(13), puts(3, 1, 5), flush, roll, compactStep},
 	"start, compact":    {puts(1, 0, 10), roll, advance(5), compactStep, advance(11), puts(2, 0, 4), roll, compactStep},

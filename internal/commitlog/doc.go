@@ -26,9 +26,9 @@
 //  5. Leader epochs and their start offsets both grow strictly. The epoch file
 //     is durable before the recovery point passes an entry; entries above it
 //     are found again in the batches.
-//  6. Compaction replaces whole segments by one, never the active one: a
+//  6. Compaction replaces whole segments, never the active one: a
 //     segment that a reader holds doesn't change, offsets and the log end don't
-//     either, and segments still join without a hole. Until the new files are
+//     either, and it leaves no new gap between segments. Until the new files are
 //     durable under their .swap names nothing else has happened; from then on
 //     the originals are as good as gone (replace).
 //  7. After a failed write or sync the log takes no more writes, and the

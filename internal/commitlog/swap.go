@@ -11,46 +11,55 @@ import (
 	"tidemark/internal/model"
 )
 
-// replace puts a compacted segment in the place of its originals. Crash cases:
+// replace puts compacted segments in the place of their originals. Crash cases, NNN being the first:
 //
 //	before NNN.log.swap is there   Open removes *.swap and *.cleaned: nothing has happened
 //	after                          Open removes the originals and gives the swap files
 //	                               their names, the log first; what is left is finished
 //
 // Readers see the new segment from the moment at which it is certain to win.
-func (l *Log) replace(c *compaction, group []*segment, w *cleanWriter) error {
+func (l *Log) replace(c *compaction, group []*segment, out cleanOutput) error {
 	l.layoutMu.Lock() // no truncation, retention or deletion until the files have their names
 	defer l.layoutMu.Unlock()
 	if err := l.replaceable(c, group); err != nil {
-		w.discard()
+		out.discard()
 		return err
 	}
 	if err := c.recordPurged(); err != nil {
-		w.discard()
+		out.discard()
 		return err
 	}
 	defer l.endMerge()
 	if err := l.unlistMerged(group); err != nil {
-		w.discard()
+		out.discard()
 		return err
 	}
-	for i := range segmentSuffixes { // the log is last
-		suffix := segmentSuffixes[len(segmentSuffixes)-1-i]
-		err := l.fs.Rename(w.name(suffix), l.path(w.s.base, suffix+swapSuffix))
-		if err != nil && !(suffix == txnSuffix && errors.Is(err, fs.ErrNotExist)) {
-			w.discard()
+	for _, w := range slices.Backward(out) {
+		if err := w.renameToSwap(); err != nil {
+			out.discard()
 			return ioError(err)
 		}
 	}
 	err := l.fs.SyncDir(l.Dir())
 	if err == nil {
-		l.switchTo(group, w.s)
-		err = l.swapFiles(group, w.s)
+		l.switchTo(group, out.segments())
+		err = l.swapFiles(group, out.segments())
 	}
 	if err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.fail(err)
+	}
+	return nil
+}
+
+func (w *cleanWriter) renameToSwap() error {
+	l := w.c.l
+	for _, suffix := range slices.Backward(segmentSuffixes[:]) { // the log is last
+		err := l.fs.Rename(w.name(suffix), l.path(w.s.base, suffix+swapSuffix))
+		if err != nil && !(suffix == txnSuffix && errors.Is(err, fs.ErrNotExist)) {
+			return err
+		}
 	}
 	return nil
 }
@@ -72,13 +81,13 @@ func (l *Log) replaceable(c *compaction, group []*segment) error {
 
 // switchTo publishes the new segment. Readers that used the old view find that
 // cuts has changed, and begin again; slices of the old files stay readable.
-func (l *Log) switchTo(group []*segment, s *segment) {
+func (l *Log) switchTo(group, cleaned []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	v := l.segments()
 	i := floorSegment(v, group[0].base)
 	l.cuts.Add(1)
-	l.setSegments(slices.Replace(slices.Clone(v), i, i+len(group), s))
+	l.setSegments(slices.Replace(slices.Clone(v), i, i+len(group), cleaned...))
 	for _, g := range group {
 		g.left.Store(true)
 	}
@@ -86,9 +95,9 @@ func (l *Log) switchTo(group []*segment, s *segment) {
 }
 
 // swapFiles gives the files of the new segment their names.
-func (l *Log) swapFiles(group []*segment, s *segment) error {
+func (l *Log) swapFiles(group, cleaned []*segment) error {
 	v := l.segments()
-	end := l.upperOf(v, floorSegment(v, s.base), l.End())
+	end := l.upperOf(v, floorSegment(v, cleaned[len(cleaned)-1].base), l.End())
 	for i, g := range group {
 		// Later passes would fill the limit with copies of the same records.
 		if upper := l.upperOf(group, i, end); upper > l.FirstDirty() {
@@ -103,7 +112,7 @@ func (l *Log) swapFiles(group []*segment, s *segment) error {
 		if err != nil {
 			return err
 		}
-		if g.base != s.base { // where no segment begins, no state is needed
+		if i > 0 { // where no segment begins, no state is needed
 			if err := l.removeSnapshot(g.base); err != nil {
 				return err
 			}
@@ -112,6 +121,15 @@ func (l *Log) swapFiles(group []*segment, s *segment) error {
 	if err := l.fs.SyncDir(l.Dir()); err != nil {
 		return err
 	}
+	for _, s := range cleaned {
+		if err := l.nameCleaned(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Log) nameCleaned(s *segment) error {
 	if err := s.takeName(); err != nil {
 		return err
 	}
