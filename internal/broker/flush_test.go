@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -30,7 +29,7 @@ type disk struct {
 	syncs map[string]int
 }
 
-var errDisk = errors.New("input/output error")
+var errDisk error = unix.EIO
 
 func newDisk() *disk {
 	return &disk{mem: vfs.NewMem(), delay: map[string]time.Duration{}, syncs: map[string]int{}}
