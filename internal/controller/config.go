@@ -20,7 +20,7 @@ type Config struct {
 	// Bootstrap holds further records for a new log, for example SCRAM users.
 	Bootstrap []metadata.Record
 	// FencePart is how many partitions are changed at once when a broker is fenced that was
-	// silent. 0 has no limit.
+	// silent. It also bounds a wave of a controlled shutdown. 0 has no limit, and no waves.
 	FencePart int
 	// AdmitMaintenance decides whether a node may enter maintenance mode; nil rejects all. It is
 	// injected because its implementation, in package forecast, runs a core of its own.

@@ -126,9 +126,9 @@ func offline(ch *change, el eligibility, id model.BrokerID) Evidence {
 	return ev
 }
 
-// shutDown begins a controlled shutdown: leaderships and ISR memberships go at
-// once, the broker stays unfenced until the others have seen it.
-func (c *Core) shutDown(t *step, b *metadata.Broker) {
+// shutDown begins a controlled shutdown: leaderships and ISR memberships go
+// (shutdownwaves.go), the broker stays unfenced until the others have seen it.
+func (c *Core) shutDown(t *step, b *metadata.Broker, s *session) {
 	after := *b
 	after.InControlledShutdown = true
 	if !b.InControlledShutdown { // first, so that replicas recognize a handover in every batch of elections
@@ -136,7 +136,7 @@ func (c *Core) shutDown(t *step, b *metadata.Broker) {
 			BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: 1,
 		})
 	}
-	c.shrinkISRs(t, departure{id: b.ID, after: &after, reason: ShuttingDown})
+	c.leaveInWaves(t, s, departure{id: b.ID, after: &after, reason: ShuttingDown})
 	if !b.InControlledShutdown {
 		t.addEvidence(Evidence{Kind: ControlledShutdown, Reason: BrokerAsked, Broker: b.ID, Epoch: b.Epoch})
 	}

@@ -182,12 +182,12 @@ func (c *Core) enterState(t *step, b *metadata.Broker, s *session, next brokerSt
 			c.unfence(t, b)
 		}
 	case stateShuttingDown:
-		if !b.InControlledShutdown || t.img.Leads(b.ID) {
-			c.shutDown(t, b)
+		if !b.InControlledShutdown || s.wave.inProgress() || t.img.Leads(b.ID) {
+			c.shutDown(t, b, s)
 		}
-		// Fixed once, at the first heartbeat in this state: a later one would
+		// Fixed once, after the last wave: a later heartbeat would
 		// chase the end of the log for ever (KAFKA-14292).
-		if s.shutdown == model.NoOffset {
+		if s.shutdown == model.NoOffset && !s.wave.inProgress() {
 			s.shutdown = t.offset() - 1
 		}
 	case stateClosing:

@@ -23,6 +23,7 @@ type session struct {
 	overdue    bool         // gone, and somebody serves
 	gapsDue    int          // heartbeats until its list of start gaps is current
 	fileChecks recovery.FileChecks
+	wave       shutdownWave
 	health     brokerHealth
 }
 
