@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -245,7 +246,10 @@ func (l *loop) sleep(d time.Duration) {
 func (l *loop) redial(now time.Time) error {
 	l.mu.Lock()
 	asks := l.mu.active > 0
-	l.repeatDueLocked(now) // or the list would grow while the leader is unreachable
+	// No request is built while the leader is unreachable, so these would keep removed replicas alive.
+	l.repeatDueLocked(now)
+	l.mu.dirty = slices.DeleteFunc(l.mu.dirty, func(p *follower) bool { return !p.dirty })
+	l.self.forgetGone(l.mu.parts)
 	l.mu.Unlock()
 	if !asks {
 		return nil
