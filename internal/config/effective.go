@@ -97,6 +97,9 @@ func (c *Config) derived() map[string]Setting {
 		"replica.socket.receive.buffer.bytes"} {
 		out[name] = Setting{Value: "what the kernel chooses", From: "default"}
 	}
+	for name, value := range c.ThreadDefaults() {
+		out[name] = Setting{Value: value, From: "the number of cores"}
+	}
 	if c.InterBrokerListener != "" {
 		out["inter.broker.listener.name"] = Setting{Value: c.InterBrokerListener, From: interProtocol}
 	}

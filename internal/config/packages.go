@@ -28,20 +28,20 @@ func (c *Config) packages(v values) {
 	c.LostFoundMaxBytes = v.int64("tidemark.lostfound.max.bytes")
 	c.Replicas = broker.Settings{
 		LagTimeMax:      max(v.millis("replica.lag.time.max.ms"), 0),
-		FetcherLoops:    v.int("num.replica.fetchers"),
-		RecoveryThreads: v.int("num.recovery.threads.per.data.dir"),
+		FetcherLoops:    c.threads(v, "num.replica.fetchers"),
+		RecoveryThreads: c.threads(v, "num.recovery.threads.per.data.dir"),
 		CordonedDirs:    v.list("cordoned.log.dirs"),
 		QuotaSlots:      v.int("replication.quota.window.num"),
 		QuotaSlot:       scaled(v.int64("replication.quota.window.size.seconds"), time.Second),
 		VerifyTxns:      v.bool("transaction.partition.verification.enable"),
 		NoCleaner:       !v.bool("log.cleaner.enable"),
-		Disks:           disks(v),
+		Disks:           c.disks(v),
 
 		AdaptiveThrottle: v.bool("tidemark.reassignment.adaptive.throttle.enable"),
 		DegradedPolicy:   v.raw("tidemark.degraded.broker.policy"),
 	}
 	c.Fetchers = fetcher.Settings{
-		Loops:             v.int("num.replica.fetchers"),
+		Loops:             c.threads(v, "num.replica.fetchers"),
 		MaxWait:           v.millis("replica.fetch.wait.max.ms"),
 		MinBytes:          int32(v.int64("replica.fetch.min.bytes")),
 		MaxBytes:          int32(v.int64("replica.fetch.response.max.bytes")),
@@ -83,7 +83,7 @@ func (c *Config) packages(v values) {
 	}
 }
 
-func disks(v values) logdir.Settings {
+func (c *Config) disks(v values) logdir.Settings {
 	return logdir.Settings{
 		HighWatermarks: max(v.millis("replica.high.watermark.checkpoint.interval.ms"), 0),
 		RecoveryPoints: v.millis("log.flush.offset.checkpoint.interval.ms"),
@@ -98,7 +98,7 @@ func disks(v values) logdir.Settings {
 		ScrubRate:      v.int64("tidemark.scrub.bytes.per.second"),
 		Tuning: logdir.Tuning{
 			ProducerExpiry: v.millis("producer.id.expiration.ms"),
-			Cleaners:       v.int("log.cleaner.threads"),
+			Cleaners:       c.threads(v, "log.cleaner.threads"),
 			CleanerBackoff: v.millis("log.cleaner.backoff.ms"),
 			CleanerRate:    v.float("log.cleaner.io.max.bytes.per.second"),
 			DedupeBytes:    v.int64("log.cleaner.dedupe.buffer.size"),

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"tidemark/internal/api/configs"
 	"tidemark/internal/api/security"
 	"tidemark/internal/config"
@@ -28,11 +30,13 @@ type staticSettings struct {
 // StaticSettings implements configs.StaticConfig.
 func (s staticSettings) StaticSettings() []configs.StaticSetting {
 	var out []configs.StaticSetting
+	threads := s.c.ThreadDefaults()
 	for _, k := range config.Keys() {
 		if k.Status == config.Removed {
 			continue
 		}
 		set := configs.StaticSetting{Def: k.Def, Internal: k.Listed != "", Hidden: k.Listed == config.Hidden}
+		set.Default = cmp.Or(threads[k.Name], k.Default)
 		set.Null = set.Null || k.Default == config.Required
 		if given, ok := s.c.Settings[k.Name]; ok {
 			set.Value = &given.Value

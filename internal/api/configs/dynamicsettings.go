@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/setting"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A broker setting can be changed while the broker runs if topics inherit it,
@@ -93,6 +94,9 @@ var threadCounts = []string{
 	"remote.log.manager.copier.thread.pool.size", "remote.log.manager.expiration.thread.pool.size",
 	"remote.log.manager.follower.thread.pool.size",
 }
+
+// scaledByCores have a default that follows the machine. Any lower count may replace it, as it may replace Kafka's default.
+var scaledByCores = []string{"log.cleaner.threads", "num.recovery.threads.per.data.dir", "num.replica.fetchers"}
 
 // doors are limits that single listeners may have, too, and that may be 0 in a file; a
 // running broker would lock itself up.
@@ -220,6 +224,7 @@ func (a *describeConfigsAPI) checkThreads(img *metadata.Image, name, value strin
 	case next > 2*was:
 		return api.Errorf(kerr.InvalidRequest,
 			"Invalid value %d for configuration %s: Value must be no more than double the current one, %d", next, name, was)
+	case now[0].source == kmsg.ConfigSourceDefaultConfig && slices.Contains(scaledByCores, name):
 	case next < was/2:
 		return api.Errorf(kerr.InvalidRequest,
 			"Invalid value %d for configuration %s: Value must be at least half the current one, %d", next, name, was)
