@@ -170,7 +170,8 @@ func TestEvictedIndexEntriesInRandomHistories(t *testing.T) {
 
 func TestCorruptEvictedIndexEntries(t *testing.T) {
 	for _, suffix := range []string{indexSuffix, timeSuffix} {
-		for fault, harm := range map[string]damage{"removed": gone1, "shortened": cutTo(240), "zeroed": zeroes(480, 480), "flipped": flipAt(240)} {
+		for fault, harm := range map[string]damage{"removed": gone1, "shortened": cutTo(240),
+			"zeroed": zeroes(480, 480), "flipped": flipAt(240)} {
 			for next, event := range map[string]func(*Log){
 				"appends":    func(l *Log) { fill(t, l, 0, maxHeapEntries, 1) },
 				"roll":       func(l *Log) { must(t, l.Roll()) },

@@ -10,7 +10,8 @@ import (
 func TestDurabilityShowsTheLongestScrubPass(t *testing.T) {
 	for seconds, want := range map[float64]string{256: "about 4m16s ", 6e12 / (4 << 20): "about 17 days "} {
 		var out strings.Builder
-		err := printDurability(&out, status.Durability{Topics: []status.TopicDurability{{ScrubPassSeconds: seconds}, {ScrubPassSeconds: 3}}})
+		topics := []status.TopicDurability{{ScrubPassSeconds: seconds}, {ScrubPassSeconds: 3}}
+		err := printDurability(&out, status.Durability{Topics: topics})
 		if err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("want %q in %s (%v)", want, &out, err)
 		}
