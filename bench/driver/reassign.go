@@ -41,13 +41,24 @@ func (b Brokers) Reassign(ctx context.Context, targets map[string][]int32) error
 // ProduceDuring produces on a schedule with acks=all while work runs. Latency is the time from
 // when a record was due to its acknowledgement.
 func (b Brokers) ProduceDuring(ctx context.Context, topic string, perSecond, valueBytes int, work func() error) (*Result, error) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(b...), dialOption(), kgo.ProducerLinger(0), kgo.DefaultProduceTopic(topic),
+	next := func() *kgo.Record { return &kgo.Record{} }
+	return b.produceDuring(ctx, kgo.DefaultProduceTopic(topic), next, 1, perSecond, valueBytes, work)
+}
+
+// produceDuring takes the destinations from next. The first warmUps records are not measured.
+func (b Brokers) produceDuring(ctx context.Context, routing kgo.Opt, next func() *kgo.Record, warmUps, perSecond, valueBytes int,
+	work func() error) (*Result, error) {
+	producer, err := kgo.NewClient(kgo.SeedBrokers(b...), dialOption(), kgo.ProducerLinger(0), routing,
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return nil, err
 	}
 	defer producer.Close()
-	if err := producer.ProduceSync(ctx, &kgo.Record{}).FirstErr(); err != nil { // connects
+	var first []*kgo.Record
+	for range warmUps {
+		first = append(first, next())
+	}
+	if err := producer.ProduceSync(ctx, first...).FirstErr(); err != nil { // connects
 		return nil, err
 	}
 	sending, stop := context.WithCancel(ctx)
@@ -60,7 +71,9 @@ func (b Brokers) ProduceDuring(ctx context.Context, topic string, perSecond, val
 	}()
 	_ = f.Send(sending, perSecond, func(_ int, due []time.Time) error {
 		for _, at := range due {
-			producer.Produce(ctx, &kgo.Record{Value: Value(at, valueBytes)}, func(r *kgo.Record, err error) {
+			record := next()
+			record.Value = Value(at, valueBytes)
+			producer.Produce(ctx, record, func(r *kgo.Record, err error) {
 				if f.Received(r.Value, time.Now()); err != nil {
 					f.Fail(fmt.Errorf("producing: %w", err))
 				}

@@ -42,6 +42,7 @@ type options struct {
 	timeout               time.Duration
 	budget                time.Duration
 	volume                volumeOptions
+	reference             referenceOptions
 	linkKind              string
 	link                  link   // between the brokers, in the distance scenarios
 	disk                  string // where clients-disk stores its topic
@@ -197,7 +198,7 @@ func choose(names string) ([]string, error) {
 	for _, s := range scenarios() {
 		switch {
 		case slices.Contains(want, s.name), slices.Contains(want, "default") && !s.extra,
-			slices.Contains(want, "all") && s.suite == "", s.suite != "" && slices.Contains(want, s.suite),
+			slices.Contains(want, "all") && s.suite == "" && s.name != referenceScenario, s.suite != "" && slices.Contains(want, s.suite),
 			strings.HasPrefix(s.name, tieredGroup) && slices.Contains(want, tieredGroup):
 			out = append(out, s.name)
 		}

@@ -117,6 +117,8 @@ func faultScenarios() []scenario {
 		{name: "recovery-burst", title: "start of three nodes killed right after a burst, 6 partitions, RF 3, -max-mb on every node",
 			extra: true, brokers: recovery(0)},
 		{name: "restart-2000", title: "restart of three nodes with 2,000 partitions, RF 3", extra: true, brokers: restartMany},
+		{name: referenceScenario, title: "a broker of production size (-reference-percent): steady, restart, kill -9, replaced disk",
+			extra: true, cold: true, brokers: referenceBroker},
 		{name: "failover", title: "kill -9 of the leader (not the active controller): longest gap between acks", brokers: failover(false)},
 		{name: "failover-controller", title: "kill -9 of the leader that is also the active controller: longest gap between acks",
 			brokers: failover(true)},

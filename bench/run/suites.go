@@ -24,6 +24,7 @@ func (o *options) suiteFlags(f *flag.FlagSet) {
 	f.IntVar(&o.remoteSegments, "remote-segments", 1_000_000, "remote segments in tiered-segments")
 	f.IntVar(&o.mirrorPartitions, "mirror-partitions", 1000, "partitions in mirror-failover and mirror-switch")
 	o.volume.flags(f)
+	o.reference.flags(f)
 	o.set = map[string][]string{}
 	f.Func("set", "add a broker setting to one system, as `system:key=value`; may be repeated", func(s string) error {
 		system, setting, _ := strings.Cut(s, ":")
@@ -85,6 +86,11 @@ func (o *options) checkSuites() error {
 	}
 	if o.suite() == volumeSuite {
 		if err := o.checkVolumes(); err != nil {
+			return err
+		}
+	}
+	if o.choosesAny(referenceScenario) {
+		if err := o.checkReference(); err != nil {
 			return err
 		}
 	}

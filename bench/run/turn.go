@@ -71,6 +71,13 @@ func (t *turn) open(ctx context.Context) error {
 		}
 		sys = onVolumes{configured, t.volumes.all}
 	}
+	if t.opt.choosesAny(referenceScenario) {
+		ports, err := proc.FreePorts(clusterSize)
+		if err != nil {
+			return err
+		}
+		sys = referenceSystem{sys, ports, t.opt.heap}
+	}
 	if t.c, err = newCluster(sys, t.dir, t.opt.certs); err != nil {
 		return err
 	}

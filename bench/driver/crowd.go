@@ -1,0 +1,132 @@
+package driver
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The SASL/PLAIN credentials of a Crowd.
+const (
+	CrowdUser     = "crowd"
+	CrowdPassword = "bench"
+)
+
+const (
+	crowdFetchWait = 2 * time.Second
+	crowdTimeout   = 30 * time.Second
+)
+
+// Crowd is many authenticated connections to one broker. Each reconnects within a second of a failure.
+type Crowd struct {
+	size          int64
+	authenticated atomic.Int64
+	fetchedBytes  atomic.Int64
+	lastErr       atomic.Pointer[error]
+	stop          context.CancelFunc
+	clients       sync.WaitGroup
+}
+
+// StartCrowd opens the connections. The first consumers of them each read the end of one partition; the others are idle.
+func StartCrowd(ctx context.Context, addr string, connections, consumers int, topics []Topic) *Crowd {
+	c := &Crowd{size: int64(connections)}
+	ctx, c.stop = context.WithCancel(ctx)
+	for i := range connections {
+		use := func(conn *Conn) error {
+			_ = conn.c.SetDeadline(time.Time{})
+			_, err := conn.r.ReadByte() // returns when the broker closes the connection
+			return err
+		}
+		if t := topics[i%len(topics)]; i < consumers {
+			use = func(conn *Conn) error { return c.consume(conn, t.Name, int32(i/len(topics)%t.Partitions)) }
+		}
+		c.clients.Go(func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-time.After(rand.N(time.Second)):
+					c.lastErr.Store(new(c.connect(ctx, addr, use)))
+				}
+			}
+		})
+	}
+	return c
+}
+
+func (c *Crowd) connect(ctx context.Context, addr string, use func(*Conn) error) error {
+	nc, err := dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	conn := &Conn{c: nc, r: bufio.NewReaderSize(nc, 512)}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, conn.Close)()
+	if _, err := conn.Do(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}, crowdTimeout); err != nil {
+		return err
+	}
+	credentials := []byte("\x00" + CrowdUser + "\x00" + CrowdPassword)
+	resp, err := conn.Do(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: credentials}, crowdTimeout)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.(*kmsg.SASLAuthenticateResponse).ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
+	c.authenticated.Add(1)
+	defer c.authenticated.Add(-1)
+	return use(conn)
+}
+
+// consume fetches from the broker's replica, whether it leads or follows, and continues at each response's high watermark.
+func (c *Crowd) consume(conn *Conn, topic string, partition int32) error {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.MinBytes, req.MaxWaitMillis = fetchVersion, 1, int32(crowdFetchWait.Milliseconds())
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic,
+		Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
+	position := &req.Topics[0].Partitions[0]
+	position.Partition, position.PartitionMaxBytes = partition, 16<<10
+	for {
+		resp, err := conn.Do(req, crowdTimeout)
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.(*kmsg.FetchResponse).Topics {
+			for _, p := range t.Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					return err
+				}
+				c.fetchedBytes.Add(int64(len(p.RecordBatches)))
+				position.FetchOffset = max(position.FetchOffset, p.HighWatermark)
+			}
+		}
+	}
+}
+
+// Await waits until all connections are authenticated, and consumers have received further records.
+func (c *Crowd) Await(ctx context.Context, limit time.Duration) error {
+	before := c.fetchedBytes.Load()
+	err := poll(ctx, limit, 10*time.Millisecond, func() error {
+		if n, bytes := c.authenticated.Load(), c.fetchedBytes.Load()-before; n < c.size || bytes == 0 {
+			return fmt.Errorf("%d of %d connections are authenticated, and have fetched %d bytes", n, c.size, bytes)
+		}
+		return nil
+	})
+	if last := c.lastErr.Load(); err != nil && last != nil {
+		return fmt.Errorf("%w; last error: %v", err, *last)
+	}
+	return err
+}
+
+// Close closes all connections.
+func (c *Crowd) Close() {
+	c.stop()
+	c.clients.Wait()
+}
