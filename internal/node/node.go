@@ -144,6 +144,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err := c.Env.FS().MkdirAll(c.StateDir); err != nil {
 		return err
 	}
+	claimStateDir(c.Env.FS(), c.StateDir, n.id.cluster, n.o.Log)
 	n.o.monitor, n.o.pauses = vfs.NewMonitor(c.Env.FS(), c.AllDirs()), new(pause.Detector)
 	n.o.disk = vfs.NewReserve(n.o.monitor, n.o.Log.With("logger", "disk"))
 	if n.journal, err = journal.Open(journal.Options{Env: c.Env, Dir: c.StateDir, Node: c.NodeID, MaxBytes: c.JournalMaxBytes,
