@@ -45,9 +45,14 @@ components:
           type:
             - array
             - "null"
+        count:
+          type: integer
         detail:
           type: string
         error:
+          type: string
+        first:
+          format: date-time
           type: string
         id:
           type: string
@@ -1785,6 +1790,13 @@ components:
         seconds:
           type: integer
       type: object
+    explain.LongCommit:
+      properties:
+        seconds:
+          type: number
+        topic:
+          type: string
+      type: object
     explain.Lookup:
       properties:
         broker:
@@ -2360,6 +2372,12 @@ components:
           type:
             - array
             - "null"
+        fetchers:
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
         fullMetadataDir:
           anyOf:
             - $ref: '#/components/schemas/explain.Dir'
@@ -2412,6 +2430,12 @@ components:
           anyOf:
             - $ref: '#/components/schemas/explain.Load'
             - type: "null"
+        longCommits:
+          items:
+            $ref: '#/components/schemas/explain.LongCommit'
+          type:
+            - array
+            - "null"
         lookups:
           items:
             $ref: '#/components/schemas/explain.Lookup'
@@ -2585,6 +2609,8 @@ components:
           type:
             - array
             - "null"
+        uncheckedOffsets:
+          type: integer
         unreachableEndpoints:
           items:
             $ref: '#/components/schemas/explain.UnreachableEndpoint'
@@ -2648,6 +2674,8 @@ components:
           type: integer
         topic:
           type: string
+        usualSeconds:
+          type: number
       type: object
     explain.OwnChange:
       properties:
@@ -3057,6 +3085,8 @@ components:
           type: string
         commitSeconds:
           type: number
+        family:
+          type: integer
         group:
           type: string
         host:
@@ -3126,6 +3156,13 @@ components:
         user:
           type: string
       type: object
+    explain.ThrottleHistory:
+      properties:
+        freeSeconds:
+          type: integer
+        heldSeconds:
+          type: integer
+      type: object
     explain.ThrottledClient:
       properties:
         client:
@@ -3134,6 +3171,10 @@ components:
           type: string
         delayMs:
           type: integer
+        history:
+          anyOf:
+            - $ref: '#/components/schemas/explain.ThrottleHistory'
+            - type: "null"
         quota:
           type: string
         share:
@@ -3241,6 +3282,9 @@ components:
         timeoutMs:
           type: integer
         transactionalId:
+          type: string
+        updated:
+          format: date-time
           type: string
       type: object
     explain.TxnPartition:
@@ -3596,6 +3640,8 @@ components:
         isolate:
           type: boolean
         jitter:
+          type: integer
+        rate:
           type: integer
         scheduling:
           $ref: '#/components/schemas/health.Reading'

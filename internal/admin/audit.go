@@ -77,7 +77,7 @@ func (h *Handler) peerAudit(w http.ResponseWriter, r *http.Request, _ Source) {
 		return
 	}
 	if !q.Has("skip") {
-		writeJSON(w, h.Audit.Read(audit.Query{Since: s.Since, Topic: s.Topic, Own: q.Get("own") == "true"}))
+		writeJSON(w, h.Audit.Read(audit.Query{Since: s.Since, Topic: s.Topic, Filter: s.Audit, Own: q.Get("own") == "true"}))
 		return
 	}
 	skip, _ := strconv.Atoi(q.Get("skip")) // 0 returns the first page

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"tidemark/internal/audit"
 	"tidemark/internal/model"
 	"tidemark/internal/status"
 )
@@ -16,6 +17,7 @@ import (
 //	since   a time like 2026-11-22T06:21:21Z, or a duration like 2h (default 1h)
 //	topic   only this topic
 //	broker  only what is about this broker
+//	principal, operation  only the matching audit records (/v1/timeline)
 func timelineHandler[T any](query func(Source, status.Span) (T, error)) func(http.ResponseWriter, *http.Request, Source) {
 	return func(w http.ResponseWriter, r *http.Request, src Source) {
 		s, err := spanOf(r.URL.Query(), time.Now())
@@ -34,6 +36,7 @@ func timelineHandler[T any](query func(Source, status.Span) (T, error)) func(htt
 
 func spanOf(q url.Values, now time.Time) (s status.Span, err error) {
 	s = status.Span{Since: now.Add(-time.Hour), Topic: q.Get("topic"), Broker: model.NoBroker}
+	s.Audit = audit.Filter{Principal: q.Get("principal"), Operation: q.Get("operation")}
 	if text := q.Get("since"); text != "" {
 		ago, bad := time.ParseDuration(text)
 		if s.Since = now.Add(-ago); bad != nil || ago < 0 {

@@ -132,8 +132,10 @@ func (l *Log) Adopt(records []Record) {
 		switch {
 		case r.ID == "":
 		case r.Unprivileged:
+			l.unprivileged.repeats.observe(&r)
 			l.unprivileged.toDisk.add(r)
 		case l.remember(r):
+			l.changes.repeats.observe(&r)
 			l.changes.toDisk.add(r)
 		}
 	}
@@ -165,9 +167,9 @@ func (l *Log) CatchUp() {
 	if !since.IsZero() {
 		since = since.Add(-overlap)
 	}
-	stored := map[string]bool{}
+	stored := versions{}
 	_ = l.scanCopied(since, func(r *Record) { // unreadable records are fetched again
-		stored[r.ID] = true
+		stored.add(r)
 		if r.Node == l.o.Node {
 			l.toPeers.add(*r)
 		}
@@ -181,18 +183,25 @@ func (l *Log) CatchUp() {
 	}
 }
 
+// versions has the highest Count of each record ID.
+type versions map[string]int64
+
+// add reports whether r is new, or a later version.
+func (v versions) add(r *Record) bool {
+	count, known := v[r.ID]
+	v[r.ID] = max(count, r.Count)
+	return !known || r.Count > count
+}
+
 // fetch stores the changes of one node that are not in stored, and returns how many that node has.
-func (l *Log) fetch(from model.BrokerID, since time.Time, stored map[string]bool) (count int) {
+func (l *Log) fetch(from model.BrokerID, since time.Time, stored versions) (count int) {
 	for range pagesMax {
 		page, err := l.peers.Page(l.open, from, since, count)
 		if err != nil || len(page) == 0 {
 			break
 		}
 		count += len(page)
-		page = slices.DeleteFunc(page, func(r Record) bool { return stored[r.ID] })
-		for _, r := range page {
-			stored[r.ID] = true
-		}
+		page = slices.DeleteFunc(page, func(r Record) bool { return !stored.add(&r) })
 		l.Adopt(page)
 		l.changes.toDisk.wait(l.open)
 		l.unprivileged.toDisk.wait(l.open)

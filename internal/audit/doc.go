@@ -9,8 +9,12 @@
 //  3. Records, queues and files are bounded.
 //  4. A record has no error message, and only config values that are known not to be secret.
 //  5. An idle Log has no goroutine, timer, connection or open file.
+//  6. Where records do not fit, the principal that has the most loses its oldest ones.
 //
 // Format: tidemark.state.dir holds the journal.Store files audit-changes, audit-unprivileged, audit-routine and
 // audit-rejected, with one Record per line. A record can occur twice; its ID identifies it.
+// A repeated request is stored and sent as a new version of its record: the same ID with a higher Count. Queries and
+// rotations keep only the latest version. The first line of an older file is a JSON array of the deleted periods.
+// Release 0.5 skips that line, but reports its first time as the start of the history.
 // The empty file audit.open exists until a graceful shutdown.
 package audit

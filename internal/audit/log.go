@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -36,8 +37,9 @@ type Log struct {
 	toPeers               queue
 
 	mu       sync.Mutex
-	recent   []Record // the latest changes
-	peers    Peers    // nil until Connect
+	recent   []Record       // the latest changes, with every repeated request
+	recentOf map[string]int // their number by principal
+	peers    Peers          // nil until Connect
 	backlogs map[model.BrokerID]*backlog
 }
 
@@ -55,7 +57,7 @@ const (
 
 // Open returns the log in o.Dir. A disk error does not prevent startup; Read reports it.
 func Open(o Options) *Log {
-	l := &Log{o: o, backlogs: map[model.BrokerID]*backlog{}}
+	l := &Log{o: o, recentOf: map[string]int{}, backlogs: map[model.BrokerID]*backlog{}}
 	l.toPeers.drain = l.replicate
 	l.open, l.stop = context.WithCancel(context.Background())
 	l.changes = newStream(l, "changes", changesBytes)
@@ -87,7 +89,7 @@ func (l *Log) Add(r Record) {
 		s = l.unprivileged
 	}
 	for rest, first := r.Configs, true; first || len(rest) > 0; first = false {
-		if !s.isCopied() && !s.admit() {
+		if !s.isCopied() && !s.admit(r.Principal) {
 			return
 		}
 		n := min(len(rest), ConfigsMax)
@@ -120,19 +122,35 @@ func (l *Log) remember(r Record) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.recent {
-		if l.recent[i].ID == r.ID {
+		if l.recent[i].ID == r.ID && l.recent[i].At.Equal(r.At) && l.recent[i].Count >= r.Count {
 			return false
 		}
 	}
-	l.recent = append(l.recent[max(0, len(l.recent)+1-recentMax):], r)
+	l.recent = append(l.recent, r)
+	l.recentOf[r.Principal]++
+	if len(l.recent) > recentMax {
+		l.forgetLocked()
+	}
 	return true
+}
+
+// forgetLocked removes the oldest recent change of the principal that has the most. // invariant 6
+func (l *Log) forgetLocked() {
+	most := slices.Max(slices.Collect(maps.Values(l.recentOf)))
+	i := slices.IndexFunc(l.recent, func(r Record) bool { return l.recentOf[r.Principal] == most })
+	principal := l.recent[i].Principal
+	l.recent = slices.Delete(l.recent, i, i+1)
+	l.recentOf[principal]--
+	if most == 1 {
+		delete(l.recentOf, principal)
+	}
 }
 
 // Recent returns the cluster's latest changes from memory, oldest first.
 func (l *Log) Recent() []Record {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Merge(slices.Clone(l.recent))
+	return sortByTime(slices.Clone(l.recent))
 }
 
 // Close stores the queued records. clean means that no request is in progress; otherwise the next Open reports a gap.

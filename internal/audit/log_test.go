@@ -72,12 +72,14 @@ func TestRejectedRequestsDisplaceNoChange(t *testing.T) {
 		for _, result := range []Result{Denied, Failed, Denied, Failed} {
 			r := deletion(strings.Repeat("x", 5000), result)
 			r.Detail = r.Resource
-			for range perMinuteMax + 7 {
+			for i := range perMinuteMax + 7 {
+				r.ClientID = fmt.Sprint(i)
 				l.Add(r)
 			}
 			<-time.After(time.Minute + time.Second)
 		}
-		want(t, l, map[string]int{"topic orders": 1, "7 rejected operations exceeded": 1, "rejected operations on node 1 before": 1})
+		want(t, l, map[string]int{"topic orders": 1, "7 rejected operations exceeded": 4,
+			"rejected operations by User:alice on node 1 before": 2})
 		if changes := l.Recent(); len(changes) != 1 {
 			t.Errorf("%d records count as changes", len(changes))
 		}
@@ -169,8 +171,8 @@ func TestCopiesReachLateAndNewNodes(t *testing.T) {
 		others := &network{logs: map[model.BrokerID]*Log{2: open(t, t.TempDir(), 2), 3: open(t, t.TempDir(), 3)}}
 		others.offline.Store(2)
 		origin.Connect(others)
-		for range 40 {
-			origin.Add(deletion("orders", Succeeded))
+		for i := range 40 {
+			origin.Add(deletion(fmt.Sprint("orders", i), Succeeded))
 		}
 		origin.Add(Record{Operation: "ResetOffsets", Result: Succeeded, Unprivileged: true})
 		all := map[string]int{"topic orders": 40, "ResetOffsets": 1}
@@ -201,7 +203,7 @@ func FuzzReceive(f *testing.F) {
 		l := open(t, t.TempDir(), 1)
 		_ = l.Receive(message)
 		l.changes.toDisk.wait(t.Context())
-		dated := slices.DeleteFunc(l.Recent(), func(r Record) bool { return !r.At.After(time.Time{}) })
+		dated := slices.DeleteFunc(Merge(l.Recent()), func(r Record) bool { return !r.At.After(time.Time{}) })
 		if stored := l.Read(Query{}).Records; len(stored) < len(dated) {
 			t.Errorf("received %v, but read %v", dated, stored)
 		}

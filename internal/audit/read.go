@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -12,6 +13,22 @@ type Query struct {
 	Since time.Time
 	Topic string // "" matches all
 	Own   bool   // omit the copies of other nodes' records
+	Filter
+}
+
+// Filter selects requests. An empty field matches all.
+type Filter struct {
+	Principal string // "User:" is optional
+	Operation string // in any case
+}
+
+// Matches is also true for every Gap, which may hide a matching record.
+func (f Filter) Matches(r *Record) bool {
+	return r.Operation == Gap || f.matchesPrincipal(r.Principal) && (f.Operation == "" || strings.EqualFold(f.Operation, r.Operation))
+}
+
+func (f Filter) matchesPrincipal(p string) bool {
+	return f.Principal == "" || p == f.Principal || p == "User:"+f.Principal
 }
 
 // Excerpt is the result of a Query.
@@ -38,29 +55,34 @@ func (l *Log) Read(q Query) (out Excerpt) {
 
 func (s *stream) read(q Query, what string, space int, out *Excerpt) {
 	node := s.log.o.Node
-	var found []Record
-	var omittedUntil time.Time
-	begins, err := s.scan(q.Since, func(r *Record) {
+	found := newSelection(space)
+	deleted, err := s.scan(q.Since, func(r *Record) {
 		otherTopic := q.Topic != "" && r.TopicName() != q.Topic && r.Operation != Gap
 		otherNode := q.Own && r.Node != node
-		if otherTopic || otherNode {
-			return
-		}
-		found = append(found, *r)
-		for space -= r.size(); space < 0; found = found[1:] {
-			space += found[0].size()
-			omittedUntil = later(omittedUntil, found[0].At)
+		if !otherTopic && !otherNode && q.Matches(r) {
+			found.add(r, r.size())
 		}
 	})
-	out.Records = append(out.Records, found...)
+	for _, r := range found.shrink() {
+		out.Records = append(out.Records, r.Record)
+	}
 	missing := func(format string, args ...any) { out.Missing = append(out.Missing, fmt.Sprintf(format, args...)) }
 	if err != nil {
 		missing("%s on node %d (%v)", what, node, err)
 	}
-	begins = later(begins, omittedUntil)
-	if begins.After(q.Since) {
-		missing("%s on node %d before %s (only the most recent are available)", what, node, begins.Local().Format(time.DateTime))
+	report := func(removed removals, why string) {
+		for _, r := range removed.list() {
+			switch until := r.At.Add(time.Second).Local().Format(time.DateTime); {
+			case r.At.IsZero() || r.At.Before(q.Since):
+			case r.Principal == anyPrincipal:
+				missing("%s on node %d before %s (%s)", what, node, until, why)
+			case q.matchesPrincipal(r.Principal):
+				missing("%s by %s on node %d before %s (%s)", what, r.Principal, node, until, why)
+			}
+		}
 	}
+	report(deleted, "only the most recent are available")
+	report(found.removed, "the result is cut short; filter by principal, operation or topic")
 	if n := s.unwritten.Load(); n > 0 {
 		missing("up to %d %s on node %d (it cannot write to its disk)", n, what, node)
 	}
@@ -78,28 +100,34 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// scan visits the stored and queued records from since on. Once the files have been rotated, begins is the time of the first.
-func (s *stream) scan(since time.Time, visit func(*Record)) (begins time.Time, err error) {
+// scan visits the stored and queued records from since on, and returns what rotations have deleted.
+func (s *stream) scan(since time.Time, visit func(*Record)) (removals, error) {
 	pending := s.toDisk.pending() // first, so that a record that is being written is seen at least once
-	err = s.files.Scan(since, func(line []byte, rotated bool) {
-		at := timeOf(line)
-		if rotated && begins.IsZero() {
-			begins = at
-		}
-		if at.IsZero() || at.Before(since) {
-			return
-		}
-		var r Record
-		if json.Unmarshal(line, &r) == nil {
-			visit(&r)
-		}
-	})
+	deleted := removals{}
+	err := s.scanFiles(since, deleted, func(r *Record, _ int) { visit(r) })
 	for _, r := range pending {
 		if !r.At.Before(since) {
 			visit(&r)
 		}
 	}
-	return begins, err
+	return deleted, err
+}
+
+func (s *stream) scanFiles(since time.Time, deleted removals, visit func(r *Record, lineBytes int)) error {
+	first := true
+	return s.files.Scan(since, func(line []byte, rotated bool) {
+		if rotated && first {
+			deleted.readHeader(line)
+		}
+		first = false
+		if at := timeOf(line); at.IsZero() || at.Before(since) {
+			return
+		}
+		var r Record
+		if json.Unmarshal(line, &r) == nil {
+			visit(&r, len(line)+1)
+		}
+	})
 }
 
 // timeOf spares a scan the decoding of old records. It returns zero for a corrupt line.

@@ -16,6 +16,9 @@ type Record struct {
 	ID   string         `json:"id"`
 	At   time.Time      `json:"at"`
 	Node model.BrokerID `json:"node"` // that made the record
+	// Count and First are set if the record stands for several equal requests. At is then the time of the last one.
+	Count int64     `json:"count,omitempty"`
+	First time.Time `json:"first,omitzero"`
 
 	Principal string `json:"principal,omitempty"`
 	Address   string `json:"address,omitempty"`
@@ -121,7 +124,11 @@ func (r *Record) String() string {
 	if what := r.change(); what != "" {
 		text += what + "; "
 	}
-	return text + fmt.Sprintf("address=%s client=%q via=%s", r.Address, r.ClientID, r.Via)
+	text += fmt.Sprintf("address=%s client=%q via=%s", r.Address, r.ClientID, r.Via)
+	if r.Count > 1 {
+		text += fmt.Sprintf(" (%d times since %s)", r.Count, r.First.Local().Format(time.RFC3339))
+	}
+	return text
 }
 
 func (r *Record) change() string {
@@ -214,8 +221,20 @@ func (r *Record) size() int {
 	return n
 }
 
-// Merge sorts records by time and removes duplicates, in place.
+func compareTimes(a, b *Record) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.ID, b.ID)) }
+
+// compareVersions orders the records of one ID. A copy that has passed through release 0.5 has no Count.
+func compareVersions(a, b *Record) int {
+	return cmp.Or(cmp.Compare(a.Count, b.Count), a.At.Compare(b.At))
+}
+
+// Merge keeps the latest version of each record, and sorts those by time, in place.
 func Merge(all []Record) []Record {
-	slices.SortFunc(all, func(a, b Record) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.ID, b.ID)) })
-	return slices.CompactFunc(all, func(a, b Record) bool { return a.ID == b.ID })
+	slices.SortFunc(all, func(a, b Record) int { return cmp.Or(cmp.Compare(a.ID, b.ID), compareVersions(&b, &a)) })
+	return sortByTime(slices.CompactFunc(all, func(a, b Record) bool { return a.ID == b.ID }))
+}
+
+func sortByTime(all []Record) []Record {
+	slices.SortFunc(all, func(a, b Record) int { return compareTimes(&a, &b) })
+	return all
 }

@@ -18,21 +18,27 @@ type stream struct {
 	toDisk, toLogger queue
 	unwritten        atomic.Int64 // records that the files lack, and have no Gap for yet
 
-	files *journal.Store[Record]
+	files   *journal.Store[Record]
+	repeats repeats
 
 	mu                sync.Mutex
 	window            time.Time // the start of the rate limit's current minute
 	admitted, omitted int
+	admittedOf        map[string]int // by principal
 }
 
 func newStream(l *Log, name string, maxBytes int64) *stream {
 	s := &stream{log: l, name: name, files: journal.NewStore(l.o.Env, l.o.Dir, "audit-"+name, maxBytes, appendLine)}
 	s.toDisk.drain, s.toLogger.drain = s.store, s.print
+	s.files.Compact = s.compact
+	s.repeats.byTarget = map[uint64]series{}
 	return s
 }
 
-func appendLine(b []byte, r *Record) []byte {
-	line, _ := json.Marshal(r) // its time is current, or was decoded from JSON
+func appendLine(b []byte, r *Record) []byte { return appendJSON(b, r) }
+
+func appendJSON(b []byte, v any) []byte {
+	line, _ := json.Marshal(v) // its times are current, or were decoded from JSON
 	return append(append(b, legible.Line(string(line))...), '\n')
 }
 
@@ -40,8 +46,11 @@ func (s *stream) isCopied() bool { return s == s.log.changes || s == s.log.unpri
 
 // add takes a record that this node has made.
 func (s *stream) add(r Record) {
-	s.toDisk.add(r)
 	s.toLogger.add(r)
+	if r.Operation != Gap {
+		r = s.repeats.fold(r)
+	}
+	s.toDisk.add(r)
 	if s == s.log.changes {
 		s.log.remember(r)
 	}
@@ -53,13 +62,18 @@ func (s *stream) add(r Record) {
 // perMinuteMax limits the rejected requests that a node records, and separately the routine ones.
 const perMinuteMax = 300
 
-func (s *stream) admit() bool {
+// perMinuteReserved is how many requests of a principal are recorded even after others have used up perMinuteMax,
+// up to twice that limit in all.
+const perMinuteReserved = 10
+
+func (s *stream) admit(principal string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.window) >= time.Minute {
-		s.window, s.admitted = time.Now(), 0
+		s.window, s.admitted, s.admittedOf = time.Now(), 0, map[string]int{}
 	}
-	if s.admitted < perMinuteMax {
+	if s.admitted < perMinuteMax || s.admitted < 2*perMinuteMax && s.admittedOf[principal] < perMinuteReserved {
+		s.admittedOf[principal]++
 		s.admitted++
 		return true
 	}

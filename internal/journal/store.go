@@ -24,6 +24,9 @@ const (
 // Store appends lines to the current file and turns it into the older one
 // when it has half the allowed size. It has one writer at a time.
 type Store[T any] struct {
+	// Compact, if set, chooses what a rotation keeps of both files: it returns the lines of the older one.
+	Compact func(maxBytes int) ([]byte, error)
+
 	env            environ.Env
 	current, older string
 	encode         func([]byte, *T) []byte
@@ -129,8 +132,7 @@ func (s *Store[T]) rotate() error {
 	if err := f.Close(); err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
-	fsys := s.env.FS()
-	if err := fsys.Rename(s.current, s.older); err != nil {
+	if err := s.replaceOlder(); err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
 	return s.open()

@@ -38,6 +38,23 @@ func (s *Store[T]) Write(entries []T) (err error) {
 	return s.append(entries)
 }
 
+// replaceOlder ends the current file. After a crash in a compaction, both files can have the same lines.
+func (s *Store[T]) replaceOlder() error {
+	fsys := s.env.FS()
+	if s.Compact == nil {
+		return fsys.Rename(s.current, s.older)
+	}
+	kept, err := s.Compact(int(s.half))
+	if err != nil {
+		return err
+	}
+	if err := vfs.WriteFileAtomic(fsys, s.older, kept); err != nil {
+		_ = fsys.Remove(s.older + vfs.TempSuffix) // the disk may be full
+		return err
+	}
+	return fsys.Remove(s.current)
+}
+
 // Modified returns the time of the last write, or zero if there was none.
 func (s *Store[T]) Modified() time.Time {
 	info, err := s.env.FS().Stat(s.current)

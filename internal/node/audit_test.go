@@ -92,6 +92,9 @@ func (w *webNode) recorded(since time.Time, principal string) (texts []string) {
 	for _, r := range w.node.o.audit.Read(audit.Query{Since: since}).Records {
 		if r.Principal == principal && r.Address == "127.0.0.1" {
 			texts = append(texts, r.Subject()+": "+strings.Replace(r.String(), " by "+principal, "", 1))
+			if r.First.After(since) { // a request that was recorded twice has been folded
+				texts = append(texts, texts[len(texts)-1])
+			}
 		}
 	}
 	return texts

@@ -35,17 +35,21 @@ func (c *Collector) addAudit(t *Timeline, s Span, peers []model.BrokerID, v Rest
 		return
 	}
 	t.Audited = true
+	if s.Audit != (audit.Filter{}) {
+		t.Events = t.Events[:0]
+	}
 	excerpts := make([]audit.Excerpt, len(peers))
 	var wg sync.WaitGroup
 	for i, id := range peers {
 		wg.Go(func() {
-			q := url.Values{"since": {s.Since.Format(time.RFC3339Nano)}, "topic": {s.Topic}, "own": {fmt.Sprint(i >= fullAuditCopies)}}
+			q := url.Values{"since": {s.Since.Format(time.RFC3339Nano)}, "topic": {s.Topic}, "own": {fmt.Sprint(i >= fullAuditCopies)},
+				"principal": {s.Audit.Principal}, "operation": {s.Audit.Operation}}
 			if json.Unmarshal(c.others.Get(c.Image(), id, PeerAuditPath+"?"+q.Encode()), &excerpts[i]) != nil {
 				excerpts[i].Missing = []string{fmt.Sprintf("audit records from node %d (not responding, or older than 0.5)", id)}
 			}
 		})
 	}
-	own := c.o.Audit.Read(audit.Query{Since: s.Since, Topic: s.Topic})
+	own := c.o.Audit.Read(audit.Query{Since: s.Since, Topic: s.Topic, Filter: s.Audit})
 	wg.Wait()
 	var all []audit.Record
 	for _, e := range append(excerpts, own) {
@@ -54,7 +58,7 @@ func (c *Collector) addAudit(t *Timeline, s Span, peers []model.BrokerID, v Rest
 	}
 	for _, r := range audit.Merge(all) {
 		otherBroker := s.Broker != model.NoBroker && !isAboutBroker(&r, s.Broker)
-		if otherBroker || hidesRecord(v.Mask, &r) {
+		if otherBroker || hidesRecord(v.Mask, &r) || !s.Audit.Matches(&r) { // release 0.5 ignores the filter
 			continue
 		}
 		if v.Mask != nil && (v.Mask.HidesConfigs(r.Subject()) || !v.caller.MayOnCluster(acl.DescribeConfigs)) {

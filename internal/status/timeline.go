@@ -57,6 +57,7 @@ type Span struct {
 	Since  time.Time
 	Topic  string
 	Broker model.BrokerID
+	Audit  audit.Filter // if set, only audit records match
 }
 
 const (

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/audit"
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
@@ -28,6 +29,7 @@ type eventFlags struct {
 	broker int32
 	since  string
 	audit  bool
+	filter audit.Filter
 }
 
 // NewEvents returns the events command.
@@ -42,7 +44,8 @@ event journals of all nodes are merged, so any node returns the same history.
 Journals survive restarts.
 
 The history includes the audit log: each administrative change with its
-principal, address, client and result.`,
+principal, address, client and result. Repeated requests appear once, with their
+count. Standard error names the records that the result lacks.`,
 		Example: `  tidemark events --since 2h
   tidemark events --audit --since 7d
   tidemark events --topic greetings -o json`,
@@ -56,6 +59,9 @@ principal, address, client and result.`,
 	c.Flags().StringVar(&f.since, "since", "1h", "start of the history: a duration ago such as 7d, a date, "+
 		"or a time such as 2026-11-22T06:21:21Z")
 	c.Flags().BoolVar(&f.audit, "audit", false, "show only the audit log of administrative changes")
+	c.Flags().StringVar(&f.filter.Principal, "principal", "", "show only the audit records of this principal, such as User:alice")
+	c.Flags().StringVar(&f.filter.Operation, "operation", "", "show only the audit records of this operation, such as DeleteTopics")
+	flags.NonEmpty(c, "principal", "operation")
 	c.Flags().BoolVarP(&f.Watch, "watch", "w", false, "keep printing new events; with -o json, one object per line")
 	return c
 }
@@ -82,6 +88,7 @@ func (f *eventFlags) run(ctx context.Context, env command.Env) error {
 	if err := normalizeSince(env, &f.since); err != nil {
 		return err
 	}
+	f.audit = f.audit || f.filter != audit.Filter{}
 	var seen seenEvents // from the previous poll
 	for first := true; ; first = false {
 		t, err := f.query(ctx)
@@ -177,7 +184,7 @@ func (f *eventFlags) print(env command.Env, t status.Timeline, before seenEvents
 func (f *eventFlags) query(ctx context.Context) (t status.Timeline, err error) {
 	ctx, cancel := context.WithTimeout(ctx, client.StateTimeout)
 	defer cancel()
-	q := url.Values{"since": {f.since}, "topic": {f.topic}}
+	q := url.Values{"since": {f.since}, "topic": {f.topic}, "principal": {f.filter.Principal}, "operation": {f.filter.Operation}}
 	if f.broker != everyBroker {
 		q.Set("broker", strconv.Itoa(int(f.broker)))
 	}
@@ -189,8 +196,8 @@ func (f *eventFlags) query(ctx context.Context) (t status.Timeline, err error) {
 	if f.audit && err == nil && !t.Audited {
 		err = command.Undecided(errors.New("this node runs a release without an audit log; connect to one that runs 0.5 or later"))
 	}
-	if f.audit {
-		t.Events = slices.DeleteFunc(t.Events, func(e status.TimelineEvent) bool { return e.Audit == nil })
+	if f.audit { // release 0.5 ignores the filter
+		t.Events = slices.DeleteFunc(t.Events, func(e status.TimelineEvent) bool { return e.Audit == nil || !f.filter.Matches(e.Audit) })
 	}
 	return t, err
 }

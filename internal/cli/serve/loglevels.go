@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/api/configs"
 	"tidemark/internal/api/security"
+	"tidemark/internal/console"
 )
 
 // levelNames are Kafka's log levels, most verbose first.
@@ -47,7 +48,7 @@ func (l *logLevels) Levels() map[string]string {
 	out := map[string]string{configs.RootLogger: levelName(l.root)}
 	for name := range l.own {
 		level := l.ofLocked(name)
-		if _, ours := kafkaLoggers[name]; !ours && name != security.AuditLogger {
+		if _, ours := kafkaLoggers[name]; !ours && name != security.AuditLogger && name != console.AuditLogger {
 			level = l.inheritedLocked(name)
 		}
 		out[name] = levelName(level)
@@ -100,6 +101,9 @@ func (l *logLevels) mapLocked() {
 func (l *logLevels) ofLocked(logger string) slog.Level {
 	if own := l.own[logger]; own != nil {
 		return *own
+	}
+	if logger == console.AuditLogger { // only its own level silences it
+		return min(l.root, slog.LevelInfo)
 	}
 	if level, ok := l.mapped[logger]; ok {
 		return level

@@ -91,3 +91,20 @@ func TestKafkaLoggerNames(t *testing.T) {
 		}
 	}
 }
+
+func TestRootLevelDoesNotSilenceTheAuditLog(t *testing.T) {
+	var out bytes.Buffer
+	log, levels, err := newLogger(command.Env{Out: &out}, "text")
+	if err != nil {
+		t.Fatal(err)
+	}
+	log = log.With("logger", "console.audit")
+	for _, step := range []struct{ logger, want string }{{"root", "INFO"}, {"console.audit", "WARN"}} {
+		out.Reset()
+		levels.SetLevel(step.logger, "WARN")
+		log.Info("audit")
+		if got := levels.Levels()["console.audit"]; got != step.want || (out.Len() > 0) != (got == "INFO") {
+			t.Errorf("after %s=WARN, the level is %s and the log has %q", step.logger, got, &out)
+		}
+	}
+}
