@@ -2492,6 +2492,12 @@ components:
           type:
             - array
             - "null"
+        repairs:
+          items:
+            $ref: '#/components/schemas/explain.Repair'
+          type:
+            - array
+            - "null"
         replicationLinks:
           additionalProperties:
             $ref: '#/components/schemas/pipeline.Path'
@@ -2848,6 +2854,26 @@ components:
         error:
           type: string
         failedStep:
+          type: string
+      type: object
+    explain.Repair:
+      properties:
+        finished:
+          format: date-time
+          type: string
+        from:
+          type: integer
+        logEnd:
+          type: integer
+        partition:
+          type: integer
+        restored:
+          type: boolean
+        state:
+          type: string
+        to:
+          type: integer
+        topic:
           type: string
       type: object
     explain.ReplicationLink:

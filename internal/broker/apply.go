@@ -116,7 +116,7 @@ func (b *Broker) applyCurrent(prev, img *metadata.Image, changes []change, timer
 	if b.apply.current != self {
 		b.repairs.listGaps() // before the heartbeat that lets the replicas into the ISR
 		b.repairs.wake()
-		b.repairs.wakeRefetches()
+		b.repairs.wakeSetAside()
 	}
 	b.apply.current = self
 }
@@ -366,8 +366,7 @@ func (b *Broker) follow(followers []*change, img *metadata.Image) {
 		}
 	}
 	b.cfg.Fetchers.Remove(names(stop)) // invariant 3
-	start := make([]fetcher.Assignment, 0, len(followers))
-	at := b.addressesIn(img)
+	start := make([]*hosted, 0, len(followers))
 	for _, c := range followers {
 		h := c.h
 		s := stateOf(c, img)
@@ -382,12 +381,25 @@ func (b *Broker) follow(followers []*change, img *metadata.Image) {
 		perform(h.P)
 		b.leftISR(h, c.new)
 		b.updateLogReport(h, c.new)
-		if a, ok := b.assignment(h, c.new, at); ok {
-			start = append(start, a)
-		}
+		start = append(start, h)
 	}
 	b.resignFollowers(followers)
-	b.cfg.Fetchers.Add(start)
+	b.startFetchers(img, start...)
+}
+
+// startFetchers lets those of the replicas fetch that may. Nothing else starts a fetcher. The caller holds apply.
+func (b *Broker) startFetchers(img *metadata.Image, replicas ...*hosted) {
+	start, at := make([]fetcher.Assignment, 0, len(replicas)), b.addressesIn(img)
+	for _, h := range replicas {
+		if _, mp, ok := img.PartitionByID(idOf(h.P)); ok {
+			if a, ok := b.assignment(h, mp, at); ok {
+				start = append(start, a)
+			}
+		}
+	}
+	if len(start) > 0 {
+		b.cfg.Fetchers.Add(start)
+	}
 }
 
 // assignment is what a fetcher has to know; false if there is nobody to fetch from.
@@ -441,8 +453,7 @@ func (b *Broker) brokersChanged(img *metadata.Image, d *metadata.Delta) {
 			return
 		}
 	}
-	var moved []fetcher.Assignment
-	at := b.addressesIn(img)
+	var moved []*hosted
 	for _, h := range b.set.Load().sorted {
 		_, mp, ok := img.PartitionByID(idOf(h.P))
 		if !ok {
@@ -454,12 +465,10 @@ func (b *Broker) brokersChanged(img *metadata.Image, d *metadata.Delta) {
 			continue
 		}
 		if d == nil || slices.Contains(changed, mp.Leader) {
-			if a, ok := b.assignment(h, mp, at); ok {
-				moved = append(moved, a)
-			}
+			moved = append(moved, h)
 		}
 	}
-	b.cfg.Fetchers.Add(moved) // no change for those that have not moved
+	b.startFetchers(img, moved...) // no change for those that have not moved
 }
 
 // assignDirs tells the controller about replicas that it believes elsewhere.

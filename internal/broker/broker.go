@@ -31,6 +31,8 @@ type Fetchers interface {
 	Remove([]model.TopicPartition)
 	// Resume goes on with partitions whose disk was full.
 	Resume([]model.TopicPartition)
+	// CheckSource returns an error if the leader cannot serve the offsets [from, to).
+	CheckSource(ctx context.Context, a fetcher.Assignment, from, to model.Offset) error
 	// Resize changes the number of loops per leader.
 	Resize(n int) error
 	Close()
@@ -107,6 +109,8 @@ type Config struct {
 	Elected func(now time.Time, fromAnotherBroker bool)
 	// LogsCompared reports whether the active controller elects by best log; nil means no.
 	LogsCompared func() bool
+	// RepairsArbitrated reports whether the active controller is one that recovery.Arbitrates; nil means no.
+	RepairsArbitrated func() bool
 	// ProduceLatency returns the durations of all produce requests so far; may be nil.
 	ProduceLatency func() latency.Snapshot
 
@@ -232,7 +236,7 @@ func (b *Broker) Start() {
 	b.tasks.Go(b.ticks)
 	b.tasks.Go(b.runDeferred)
 	b.tasks.Go(b.repairs.run)
-	b.tasks.Go(b.repairs.watchRefetches)
+	b.tasks.Go(b.repairs.watchSetAside)
 	b.tasks.Go(b.proofs.run)
 	b.tasks.Go(b.copies.run)
 	b.disks.Start()

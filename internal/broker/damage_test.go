@@ -66,6 +66,7 @@ func threeSegments(t *testing.T, changes ...func(*Config)) (n map[model.BrokerID
 			t.Fatal(err)
 		}
 		c.LostFound, c.LogsCompared = store, func() bool { return true }
+		c.RepairsArbitrated = c.LogsCompared
 		for _, change := range changes {
 			change(c)
 		}
@@ -567,7 +568,7 @@ func TestDamageFoundAtStart(t *testing.T) {
 			t.Fatalf("kept %v (%v)", items, err)
 		}
 		n.apply(t, false, leaves(1, 2))
-		pass(retryEvery / 2)
+		pass(time.Second / 2)
 		items, err := lostfound.List(after, "state/lost-found")
 		if missing, ok := n.MissingUpTo(tpOf("a", 0)); err != nil || len(items) != 1 || p.LogEnd() != 0 || !ok {
 			t.Errorf("kept %v (%v), log end %d, misses %d %t", items, err, p.LogEnd(), missing, ok)

@@ -1,13 +1,13 @@
 package broker
 
 import (
-	"slices"
 	"time"
 
 	"tidemark/internal/latency"
 	"tidemark/internal/logdir"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/recovery"
 )
 
 func (b *Broker) disksConfig() logdir.Config {
@@ -50,8 +50,7 @@ func (b *Broker) reportLost(h *hosted) bool {
 	if b.Image().MetadataVersion() < levelDirs {
 		return false
 	}
-	h.reportedDamaged.Store(true)
-	b.dirq.put(idOf(h.P), model.LostDir)
+	b.updateRepair(h, func(*recovery.Repair) { h.failed.Store(true) })
 	return true
 }
 
@@ -182,9 +181,8 @@ func (b *Broker) Replicas() []*Replica { return b.disks.Replicas() }
 // damage is not healed yet.
 func (b *Broker) Scrubbed() (bytes, damages int64, replicas int) {
 	bytes, damages = b.disks.Scrubbed()
-	damaged := b.disks.Damaged()
 	for _, h := range b.set.Load().sorted {
-		if h.refetching.Load() || slices.Contains(damaged, h.Replica) {
+		if _, damaged := h.Defects().Unreadable(); damaged || h.repair.is((*recovery.Repair).Truncated) {
 			replicas++
 		}
 	}

@@ -17,14 +17,8 @@ type hosted struct {
 	*logdir.Replica
 	recovery recovery.Replica // guarded by apply
 	unsafe   bool             // unclean.leader.election.enable: the topic prefers availability
-	// reportedDamaged is set while the controller is asked not to count on the replica for
-	// damage, refetching from the cut until nothing is missing.
-	reportedDamaged, refetching atomic.Bool
-	// withdrewIn is the leader epoch of the last request to truncate; guarded by Broker.apply.
-	withdrewIn model.LeaderEpoch
-	told       string             // why the damage isn't repaired yet, to tell each reason once; belongs to repairs
-	gap        recovery.GapRepair // belongs to repairs
-	progress   refetchProgress    // belongs to watchRefetches
+	repair   replicaRepair
+	failed   atomic.Bool // it is offline in a directory that works, and reported as lost
 	// leads is the leader epoch in which the coordinators were told that this
 	// replica leads, NoLeaderEpoch if they were not. Guarded by apply.
 	leads model.LeaderEpoch
@@ -80,6 +74,11 @@ func (b *Broker) host(r *logdir.Replica, mp *metadata.Partition, img *metadata.I
 	})
 	if h.lacksRecords() {
 		b.tellLoss(h, mp)
+	}
+	if r.P.Log().HasPreRepair() && mp.Dir(b.cfg.Self) == model.DamagedDir {
+		if tail, lacks := r.Defects().Of(recovery.LostTail); lacks {
+			h.repair.update(func(m *recovery.Repair) { m.Resume(tail) })
+		}
 	}
 	// A replica that failed while it was opened was unknown to replicaFailed.
 	if r.P.Failure() != nil && r.Dir().Err() == nil && !b.reportLost(h) {

@@ -21,6 +21,7 @@ import (
 func legacyBrokers(t *testing.T, replicas ...model.BrokerID) (n map[model.BrokerID]*node, leader, follower *partition.Partition) {
 	n, _ = wired(t, func(c *Config) {
 		c.Disks.ScrubRate = 1 << 30
+		c.RepairsArbitrated = func() bool { return true }
 		var segment []byte
 		for base := range model.Offset(4 - c.Self) {
 			set := make([]record.Record, 10)

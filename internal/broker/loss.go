@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
@@ -44,7 +45,7 @@ func (b *Broker) tellLoss(h *hosted, mp *metadata.Partition) {
 	}
 	b.cfg.Events.Emit(e)
 	if b.incomplete(h).MustWithdraw(mp, b.startedClean()) {
-		b.dirq.put(idOf(h.P), model.LostDir)
+		b.updateRepair(h, (*recovery.Repair).Disqualify)
 	}
 }
 
@@ -72,7 +73,7 @@ func (b *Broker) mayLead(h *hosted, before, mp *metadata.Partition) bool {
 	e.Offset, e.LogEnd, e.Leader = missing, h.P.LogEnd(), mp.Leader
 	e.LeaderEpoch, e.PartitionEpoch = mp.LeaderEpoch, mp.PartitionEpoch
 	b.cfg.Events.Emit(e)
-	b.dirq.put(idOf(h.P), model.LostDir)
+	b.updateRepair(h, (*recovery.Repair).Disqualify)
 	return false
 }
 
@@ -87,28 +88,24 @@ func (b *Broker) caughtUp(h *hosted) {
 // and somebody else leads: then no clean election can choose it before a leader
 // has taken it back into the ISR.
 func (b *Broker) leftISR(h *hosted, mp *metadata.Partition) {
-	if h.lacksRecords() && !h.refetching.Load() && b.incomplete(h).Replaced(mp) {
+	if h.lacksRecords() && !h.repair.is((*recovery.Repair).Truncated) && b.incomplete(h).Replaced(mp) {
 		b.recovered(h, "out-of-isr")
 	}
 }
 
-// electable tells whether an election may choose this broker's replica as one
-// that has every committed record.
-func (b *Broker) electable(mp *metadata.Partition) bool { return recovery.Electable(mp, b.cfg.Self) }
-
 // recovered takes up that nothing is missing any more, and tells the controller where the replica is.
 func (b *Broker) recovered(h *hosted, why string) {
-	missing := h.ClearMissing()
+	missing, end := model.NoOffset, h.P.LogEnd()
+	b.updateRepair(h, func(r *recovery.Repair) {
+		missing = h.ClearMissing()
+		r.Recovered(end >= missing, time.Now())
+	})
 	if missing == model.NoOffset {
 		return
 	}
-	h.refetching.Store(false)
 	e := b.event(journal.ReplicaRecovered, h.P.TP(), why, "")
 	e.Offset, e.LogEnd, e.HighWatermark = missing, h.P.LogEnd(), h.P.HighWatermark()
 	b.cfg.Events.Emit(e)
-	if _, mp, ok := b.Image().PartitionByID(idOf(h.P)); ok {
-		b.dirq.restore(idOf(h.P), h.Dir().ID, mp.Dir(b.cfg.Self))
-	}
 }
 
 // observeISRs notes which replicas are in sync. The caller holds apply.

@@ -4,26 +4,16 @@ import (
 	"fmt"
 	"time"
 
-	"tidemark/internal/fetcher"
 	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/recovery"
 )
 
-// restoreRetry is how long a stalled refetch waits after it could restore nothing.
-const restoreRetry = 30 * time.Second
-
-// refetchProgress is what watchRefetches knows of a replica.
-type refetchProgress struct {
-	end       model.Offset
-	restoreAt time.Time // if the log still ends there
-	reported  bool      // the journal has the restore
-}
-
-// watchRefetches looks after the replicas that keep segments from before a repair. It has its own goroutine, because it
-// reads and flushes whole segments.
-func (r *repairs) watchRefetches() {
+// watchSetAside restores and deletes the segments from before a repair. It has its own goroutine, because it reads and
+// flushes whole segments.
+func (r *repairs) watchSetAside() {
 	var next <-chan time.Time
 	for {
 		select {
@@ -32,18 +22,16 @@ func (r *repairs) watchRefetches() {
 		case <-r.truncated:
 		case <-next:
 		}
-		kept, pause := false, retryEvery
+		kept, pause := false, recovery.Tick
 		for _, h := range r.b.set.Load().sorted {
-			if !h.P.Log().HasPreRepair() || h.P.Failure() != nil {
-				h.progress = refetchProgress{}
-				continue
-			}
-			kept = true
-			if r.restoreIfStalled(h) {
+			if h.repair.is((*recovery.Repair).Restoring) && r.restoreNext(h) {
 				h.AwaitWriteBack(r.b.ctx)
-				pause = 0
+				kept, pause = true, 0
 			}
-			h.TrimPreRepair()
+			if h.P.Log().HasPreRepair() && h.P.Failure() == nil {
+				kept = true
+				h.TrimPreRepair()
+			}
 		}
 		if next = nil; kept {
 			next = time.After(pause)
@@ -51,40 +39,32 @@ func (r *repairs) watchRefetches() {
 	}
 }
 
-func (r *repairs) wakeRefetches() {
+func (r *repairs) wakeSetAside() {
 	select {
 	case r.truncated <- struct{}{}:
 	default:
 	}
 }
 
-// restoreIfStalled continues a refetch from the kept segments. The cause of the stall does not matter: the leader may be
-// corrupt there, unreachable or gone.
-func (r *repairs) restoreIfStalled(h *hosted) (restored bool) {
+// restoreNext appends some batches for a recovery.Restore step, and reports whether there were any.
+func (r *repairs) restoreNext(h *hosted) (appended bool) {
 	at, follows := h.P.FollowPosition()
-	if !follows || at.LogEnd != h.progress.end || h.progress.restoreAt.IsZero() {
-		h.progress = refetchProgress{end: at.LogEnd, restoreAt: time.Now().Add(retryEvery)}
+	if follows {
+		batches, err := h.P.Restorable(at.LogEnd)
+		if batches != nil {
+			err = r.restore(h, at, batches)
+			appended = h.P.LogEnd() > at.LogEnd
+		}
+		if err != nil {
+			r.b.cfg.Log.Warn("cannot restore records from before the repair", "partition", h.P.TP().String(), "error", err)
+		}
 	}
-	if time.Now().Before(h.progress.restoreAt) {
-		return false
-	}
-	batches, err := h.P.Restorable(at.LogEnd)
-	if batches != nil {
-		err = r.restore(h, at, batches)
-	}
-	if err != nil {
-		r.b.cfg.Log.Warn("cannot restore records from before the repair", "partition", h.P.TP().String(), "error", err)
-	}
-	if batches == nil || h.P.LogEnd() == at.LogEnd {
-		h.progress.restoreAt = time.Now().Add(restoreRetry)
-		return false
-	}
-	if !h.progress.reported {
-		r.b.cfg.Events.Emit(r.b.event(journal.ReplicaQuarantined, h.P.TP(), "refetching",
+	if appended && !h.repair.progress().Restored {
+		r.b.cfg.Events.Emit(r.b.event(journal.ReplicaQuarantined, h.P.TP(), string(recovery.Refetching),
 			fmt.Sprintf("no progress at offset %d; continuing from this replica's segments from before the repair", at.LogEnd)))
 	}
-	h.progress.end, h.progress.reported = h.P.LogEnd(), true
-	return true
+	h.repair.update(func(m *recovery.Repair) { m.Restored(appended, time.Now()) })
+	return appended
 }
 
 // restore writes as a fetcher would, so that metadata does not wait for the disk.
@@ -99,7 +79,6 @@ func (r *repairs) restore(h *hosted, at partition.FollowPosition, batches []byte
 	defer h.fetchWrite.Unlock()
 	err := h.P.Restore(at, batches)
 	perform(h.P)
-	r.b.caughtUp(h)
 	return err
 }
 
@@ -130,9 +109,7 @@ func (r *repairs) resumeFetcher(h *hosted) {
 	}
 	b.updateLogReport(h, mp)
 	b.announceLogReports()
-	if a, ok := b.assignment(h, mp, b.addressesIn(b.Image())); ok {
-		b.cfg.Fetchers.Add([]fetcher.Assignment{a})
-	}
+	b.startFetchers(b.Image(), h)
 }
 
 // appliedState returns the partition's metadata, if h is online and has the role in it. The caller holds apply.

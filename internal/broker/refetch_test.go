@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/recovery"
 	"tidemark/internal/vfs"
 )
 
@@ -30,6 +31,42 @@ func TestRepairKeepsWhatItsLeaderLacks(t *testing.T) {
 	}
 }
 
+// The scrub is off, so the leader does not know of its corruption.
+func TestRepairChecksItsSourceFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, apply, p, good := threeSegments(t, func(c *Config) { c.Disks.ScrubRate = 0 })
+		defer closeBoth(n)
+		flipBit(t, n[1], p[1], 1, 65)
+		flipBit(t, n[2], p[2], 1, 65)
+		n[2].Replicas()[0].Suspect(p[2], 10, "test")
+		pass(time.Minute)
+		if s, state := n[2].take(), n[2].RepairProgress(p[2].TP()).State; s != "" || state != recovery.NoSource {
+			t.Fatalf("state %q after %q", state, s)
+		}
+		flipBit(t, n[1], p[1], 1, 65)
+		pass(10 * time.Second)
+		apply(leaves(2, 1))
+		healed(t, n[2], p[2], good)
+	})
+}
+
+func TestFalseAlarmOnBothReplicasEndsWithTheOwnSegments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, apply, p, good := damaged(t, 2)
+		defer closeBoth(n)
+		flipBit(t, n[2], p[2], 1, 300) // intact again
+		flipBit(t, n[1], p[1], 1, 300)
+		pass(2 * time.Second)
+		flipBit(t, n[1], p[1], 1, 300)
+		apply(&metadata.PartitionChangeRecord{TopicID: topicID("a"), ISR: []model.BrokerID{1},
+			Dirs: []model.DirectoryID{dirID(1), model.DamagedDir}})
+		healed(t, n[2], p[2], good)
+		if r := n[2].RepairProgress(p[2].TP()); !r.Restored || r.Finished.IsZero() {
+			t.Errorf("%+v", r)
+		}
+	})
+}
+
 func TestRepairWithoutALeaderReportsWhatItRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, apply, p, good := damaged(t, 2)
@@ -37,7 +74,7 @@ func TestRepairWithoutALeaderReportsWhatItRestored(t *testing.T) {
 		intact := p[2].Log().Damages()[0].After
 		flipBit(t, n[1], p[1], 1, 65)
 		apply(leaves(2, 1))
-		pass(retryEvery * 3 / 2)
+		pass(time.Second * 3 / 2)
 		apply(&metadata.PartitionChangeRecord{TopicID: topicID("a"), Leader: new(model.NoBroker)})
 		if p[2].LogEnd() != 10 || intact == 10 {
 			t.Fatalf("the log ends at %d, and is intact up to %d", p[2].LogEnd(), intact)

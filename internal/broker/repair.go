@@ -7,39 +7,62 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tidemark/internal/fetcher"
 	"tidemark/internal/journal"
-	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/recovery"
 )
 
-// A disk may give back other bytes than were written to it. Damaged records are
-// missing records: they are read from nobody's disk again, but from a replica
-// that has them. They never shorten what is committed.
-//
-//   - From the moment that it is found nobody is given a damaged record; what lies
-//     before and behind it is served.
-//   - As long as an election could choose this replica, nothing is cut. It reports
-//     a directory that doesn't exist (model.DamagedDir), so that the controller
-//     takes it out of the ISR, and elects another replica if it led. The controller rejects
-//     that unless the leader has the records that would be truncated.
-//   - Once another broker leads and nobody counts on this one, the log is cut at
-//     the damaged segment. The high watermark that it had is on disk before the cut:
-//     until the log reaches it again, the replica keeps its directory lost, which
-//     keeps it out of the ISR, and it refuses to lead.
-//   - The truncated segments stay until they are refetched, and supply what the leader cannot (refetch.go).
-//   - The only in-sync replica stays: the rest of its records is all there is.
+// recovery.Repair decides what happens to a replica that lacks records. This file gives it the facts and performs its steps.
 
-// repairs heals damaged replicas, on one goroutine.
+// repairs runs the state machines, on one goroutine.
 type repairs struct {
 	b         *Broker
 	kick      chan struct{}
-	truncated chan struct{}                        // wakes watchRefetches
+	truncated chan struct{}                        // wakes watchSetAside
 	gaps      atomic.Pointer[[]recovery.ListedGap] // see StartGaps
 	checks    atomic.Pointer[recovery.FileChecks]  // see FileChecks
 	listing   sync.Mutex                           // keeps an older list from overwriting gaps
+}
+
+// replicaRepair is one replica's state machine. Fetchers update it too, so apply cannot guard it.
+type replicaRepair struct {
+	sync.Mutex
+	machine *recovery.Repair // nil until the replica has had a defect
+}
+
+// update runs change under the lock.
+func (r *replicaRepair) update(change func(*recovery.Repair)) {
+	r.Lock()
+	defer r.Unlock()
+	if r.machine == nil {
+		r.machine = new(recovery.Repair)
+	}
+	change(r.machine)
+}
+
+// is evaluates a predicate that is false for a complete replica.
+func (r *replicaRepair) is(predicate func(*recovery.Repair) bool) bool {
+	r.Lock()
+	defer r.Unlock()
+	return r.machine != nil && predicate(r.machine)
+}
+
+func (r *replicaRepair) progress() recovery.Progress {
+	r.Lock()
+	defer r.Unlock()
+	if r.machine == nil {
+		return recovery.Progress{}
+	}
+	return r.machine.Progress()
+}
+
+// RepairProgress describes a replica's current or last repair. It never waits for a disk.
+func (b *Broker) RepairProgress(tp model.TopicPartition) recovery.Progress {
+	if h := b.set.Load().find(tp); h != nil {
+		return h.repair.progress()
+	}
+	return recovery.Progress{}
 }
 
 func newRepairs(b *Broker) *repairs {
@@ -53,163 +76,167 @@ func (r *repairs) wake() {
 	}
 }
 
-// look wakes the goroutine if newer metadata may help a damaged replica, or begins or ends a check of files.
+// look wakes the goroutine if newer metadata concerns a repair, or begins or ends a check of files.
 func (r *repairs) look(changes []change) {
-	checks := func(c change) bool {
-		return recovery.NeedsFileChecks(c.new) || c.old != nil && recovery.NeedsFileChecks(c.old)
+	concerns := func(c change) bool {
+		return recovery.NeedsFileChecks(c.new) || c.old != nil && recovery.NeedsFileChecks(c.old) ||
+			c.h != nil && (c.h.repair.is((*recovery.Repair).Active) || c.old == nil && c.h.needsRepair())
 	}
-	if len(r.b.disks.Damaged()) > 0 || slices.ContainsFunc(changes, checks) {
+	if slices.ContainsFunc(changes, concerns) {
 		r.wake()
 	}
 }
 
-// retryEvery is how often a damaged replica is looked at without news.
-const retryEvery = time.Second
-
 func (r *repairs) run() {
-	gaps, unchecked := false, false
+	var tick <-chan time.Time
 	for {
-		var retry <-chan time.Time
-		if gaps || unchecked || len(r.b.disks.Damaged()) > 0 {
-			retry = time.After(retryEvery)
-		}
 		select {
 		case <-r.b.ctx.Done():
 			return
 		case <-r.kick:
-		case <-retry:
+		case <-tick:
 		}
-		unchecked = r.checkFiles()
-		for _, d := range r.b.disks.Damaged() {
-			r.repair(d)
+		again := r.checkFiles()
+		r.listGaps()
+		for _, h := range r.b.set.Load().sorted {
+			if h.needsRepair() {
+				r.b.reconcile(h)
+				again = true
+			}
 		}
-		gaps = r.repairGaps()
+		if tick = nil; again || len(r.b.StartGaps()) > 0 {
+			tick = time.After(recovery.Tick)
+		}
 	}
 }
 
-// repair does the next step for a damaged replica.
-func (r *repairs) repair(d *logdir.Replica) {
-	b := r.b
+func (h *hosted) needsRepair() bool {
+	_, found := h.Defects().NextToRepair()
+	return (found || h.repair.is((*recovery.Repair).Active) || h.P.Log().HasPreRepair()) && h.P.Failure() == nil
+}
+
+// reconcile performs the next step of a replica's repair. It holds apply, so that the replica keeps its role meanwhile.
+func (b *Broker) reconcile(h *hosted) {
+	next, found := h.Defects().NextToRepair()
+	fits := found && next.Peers == recovery.PeerHas && h.HasSpaceFor(next) // may wait for the disk
 	b.apply.Lock()
 	defer b.apply.Unlock()
-	img := b.Image()
-	h := b.apply.hosted[d.P.TP()]
-	_, mp, ok := img.PartitionByID(idOf(d.P))
-	if !ok || b.apply.closed || h == nil || h.Replica != d || d.Dir().Err() != nil {
-		d.Healed()
+	mp, ok := b.appliedState(h)
+	if _, epoch := h.P.Leads(); !ok || h.Dir().Err() != nil || epoch != mp.LeaderEpoch && mp.Leader != b.cfg.Self {
 		return
 	}
-	if b.apply.deferred[h] != nil || h.P.Failure() != nil {
-		return
-	}
-	if len(h.P.Log().Damages()) == 0 {
-		r.healed(h) // the log was cut below it on another occasion, or retention was quicker
-		r.unreport(h, mp)
-		return
-	}
-	others := slices.ContainsFunc(mp.ISR, func(id model.BrokerID) bool { return id != b.cfg.Self })
-	switch {
-	case mp.Leader == b.cfg.Self && !others, img.MetadataVersion() < levelDirs:
-		r.tell(h, mp, "only-in-sync-replica", "reads of the corrupt records fail and other records are still served; "+
-			"the log is not truncated")
-		r.unreport(h, mp)
-	case mp.Leader < 0 && h.reportedDamaged.Load() && !h.lacksRecords() && !others && slices.Contains(mp.ISR, b.cfg.Self):
-		// The others left the ISR while the report was on its way. (Apache Kafka's
-		// controller takes it all the same; ours has refused it.)
-		r.tell(h, mp, "last-in-isr", "no other replica is eligible to lead; reassigning this replica to its log directory")
-		r.unreport(h, mp)
-	case mp.Leader < 0:
-		r.tell(h, mp, "no-leader", "waiting for a leader to fetch from")
-	case r.mayTruncate(h, mp):
-		r.refetch(h, mp, img)
-	default:
-		// Apache Kafka lets the replica rejoin. At the minimum ISR, another request could only move it to the ELR and back.
-		rejoined := mp.Dir(b.cfg.Self) == model.DamagedDir && slices.Contains(mp.ISR, b.cfg.Self)
-		if rejoined && len(mp.ISR) > h.P.Settings().MinISR {
-			h.withdrewIn = model.NoLeaderEpoch
+	facts, before := b.repairFacts(h, mp, fits), h.repair.progress().State
+	var want recovery.Want
+	b.updateRepair(h, func(r *recovery.Repair) {
+		if want = r.Next(facts, time.Now()); want.Step == recovery.Withdraw {
+			b.dirq.forget(idOf(h.P))
+			b.dirq.put(idOf(h.P), model.DamagedDir)
 		}
-		r.withdraw(h, mp, "asking the controller to exclude this replica from the ISR for a repair")
-	}
-}
-
-// withdraw requests the permission to truncate, which holds for one leader epoch. A replica outside the ISR needs it too: its
-// leader may lack the same or later records, or be about to add it to the ISR.
-func (r *repairs) withdraw(h *hosted, mp *metadata.Partition, detail string) {
-	const rejected = "no-repair-source"
-	q, id := r.b.dirq, idOf(h.P)
-	accepted, pending := q.outcome(id)
-	requested := h.reportedDamaged.Load() && h.withdrewIn == mp.LeaderEpoch
-	switch {
-	case pending, requested && accepted == model.DamagedDir:
-	case requested && accepted == model.DirectoryID{}:
-		r.tell(h, mp, rejected, "no available leader is known to have all records that a repair would fetch; the log is kept")
-		r.unreport(h, mp)
+	})
+	switch state := h.repair.progress().State; state {
+	case before:
+	case "":
+		h.ReportCorruption() // retention or a diverged log may have removed it
 	default:
-		if h.told != rejected {
-			r.tell(h, mp, "leaving-isr", detail)
+		b.journalRepair(h, mp, state, state.Describe())
+	}
+	switch want.Step {
+	case recovery.CheckSource:
+		b.checkSource(h, mp, want)
+	case recovery.Truncate:
+		b.truncateForRepair(h, mp, want.From)
+	case recovery.Restore:
+		b.repairs.wakeSetAside()
+	case recovery.Finish:
+		b.recovered(h, "caught-up")
+		b.updateLogReport(h, mp)
+		b.announceLogReports()
+	case recovery.Concede:
+		h.P.ConcedeStartGap()
+		perform(h.P)
+	}
+}
+
+func (b *Broker) repairFacts(h *hosted, mp *metadata.Partition, fits bool) recovery.Facts {
+	log := h.P.Log()
+	f := recovery.Facts{Self: b.cfg.Self, Image: b.Image(), Topic: h.P.TopicID(), Partition: mp, MinISR: h.P.Settings().MinISR,
+		Defects: h.Defects(), Fits: fits, LogEnd: h.P.LogEnd(), Compaction: log.Compaction(), CaughtUp: h.P.CaughtUp(),
+		SetAside: log.HasPreRepair()}
+	switch {
+	case b.cfg.RepairsArbitrated != nil && b.cfg.RepairsArbitrated():
+		f.Controller = recovery.Arbitrates
+	case b.incomplete(h).LogsCompared:
+		f.Controller = recovery.ChecksSource
+	}
+	switch accepted, pending := b.dirq.outcome(idOf(h.P)); {
+	case pending:
+		f.Withdrawal = recovery.Pending
+	case accepted == model.DamagedDir:
+		f.Withdrawal = recovery.Accepted
+	}
+	return f
+}
+
+// updateRepair changes a replica's state machine, and reports the directory that results. Both happen under one lock, so
+// that the controller receives the directories in order.
+func (b *Broker) updateRepair(h *hosted, change func(*recovery.Repair)) {
+	id, own := idOf(h.P), h.Dir().ID
+	h.repair.update(func(r *recovery.Repair) {
+		wasExcluded := h.lacksRecords() || r.Dir(own) != own
+		change(r)
+		_, mp, exists := b.Image().PartitionByID(id)
+		switch dir := r.Dir(own); {
+		case !exists:
+		case dir == model.LostDir, h.failed.Load():
+			b.dirq.put(id, model.LostDir)
+		case dir == own && wasExcluded && !h.lacksRecords():
+			b.dirq.restore(id, own, mp.Dir(b.cfg.Self))
 		}
-		h.reportedDamaged.Store(true)
-		h.withdrewIn = mp.LeaderEpoch
-		q.forget(id)
-		q.put(id, model.DamagedDir)
-	}
+	})
 }
 
-func (r *repairs) mayTruncate(h *hosted, mp *metadata.Partition) bool {
-	accepted, pending := r.b.dirq.outcome(idOf(h.P))
-	permitted := h.withdrewIn == mp.LeaderEpoch && !pending && accepted == model.DamagedDir
-	// Apache Kafka's controller permits everything, and would let the replica rejoin the ISR during another request.
-	if !r.b.incomplete(h).LogsCompared {
-		permitted = true
-	}
-	return permitted && h.reportedDamaged.Load() && mp.Dir(r.b.cfg.Self) == model.DamagedDir && !r.b.electable(mp)
+// isReportedLost reports whether the controller must not be given the replica's real directory.
+func (h *hosted) isReportedLost() bool {
+	own := h.Dir().ID
+	return h.lacksRecords() || h.failed.Load() || h.repair.is(func(r *recovery.Repair) bool { return r.Dir(own) != own })
 }
 
-// unreport takes back that the replica is lost.
-func (r *repairs) unreport(h *hosted, mp *metadata.Partition) {
-	if h.reportedDamaged.Swap(false) && !h.lacksRecords() { // otherwise recovered does it
-		r.b.dirq.restore(idOf(h.P), h.Dir().ID, mp.Dir(r.b.cfg.Self))
-	}
-}
-
-func (r *repairs) tell(h *hosted, mp *metadata.Partition, why, detail string) {
-	if h.told == why {
-		return
-	}
-	h.told = why
-	e := r.b.event(journal.ReplicaQuarantined, h.P.TP(), why, detail)
+func (b *Broker) journalRepair(h *hosted, mp *metadata.Partition, state recovery.State, detail string) {
+	e := b.event(journal.ReplicaQuarantined, h.P.TP(), string(state), detail)
 	e.Leader, e.LeaderEpoch, e.PartitionEpoch, e.OldISR = mp.Leader, mp.LeaderEpoch, mp.PartitionEpoch, mp.ISR
 	e.LogEnd, e.HighWatermark, e.Dir = h.P.LogEnd(), h.P.HighWatermark(), h.Dir().Path
-	r.b.cfg.Events.Emit(e)
+	b.cfg.Events.Emit(e)
 }
 
-// healed: the damage is no longer in the log; the next one is told anew.
-func (r *repairs) healed(h *hosted) {
-	h.told = ""
-	h.Healed()
+func (b *Broker) checkSource(h *hosted, mp *metadata.Partition, want recovery.Want) {
+	a, reachable := b.assignment(h, mp, b.addressesIn(b.Image()))
+	b.tasks.Go(func() {
+		err := fmt.Errorf("the replica is not fetching from broker %d", mp.Leader)
+		if reachable {
+			err = b.cfg.Fetchers.CheckSource(b.ctx, a, max(want.From, h.P.LogStart()), want.To)
+		}
+		if err != nil && b.ctx.Err() == nil && h.repair.progress().State != recovery.NoSource {
+			b.cfg.Log.Warn("the leader cannot serve the records for a repair", "partition", h.P.TP().String(), "leader", mp.Leader,
+				"error", err)
+		}
+		h.repair.update(func(r *recovery.Repair) { r.SourceChecked(err == nil, time.Now()) })
+		b.repairs.wake()
+	})
 }
 
-// refetch cuts a replica that nobody counts on, and lets it fetch. The caller
-// holds apply, so that nobody gives it another role meanwhile.
-func (r *repairs) refetch(h *hosted, mp *metadata.Partition, img *metadata.Image) {
-	b, tp := r.b, h.P.TP()
-	base := h.DamagedFrom()
-	r.tell(h, mp, "refetching", fmt.Sprintf("starting at offset %d", max(base, h.P.LastAdvance().Permitted)))
+// truncateForRepair is for a replica that no election can choose. The caller holds apply.
+func (b *Broker) truncateForRepair(h *hosted, mp *metadata.Partition, from model.Offset) {
+	tp := h.P.TP()
+	h.ReportCorruption()
 	b.cfg.Fetchers.Remove([]model.TopicPartition{tp}) // invariant 3
-	h.refetching.Store(true)
-	h.SetMissing(h.P.HighWatermark()) // on disk before the cut // invariant 5
-	err := h.P.Refetch(mp.LeaderEpoch, base)
+	h.SetMissing(h.P.HighWatermark())                 // invariant 5
+	err := h.P.Refetch(mp.LeaderEpoch, from)
 	perform(h.P)
 	if err != nil {
 		b.cfg.Events.Emit(b.event(journal.ReplicaFailed, tp, "refetch", err.Error()))
 	}
-	r.healed(h)
-	r.wakeRefetches()
-	h.reportedDamaged.Store(false) // the missing records say it from now on
-	if a, ok := b.assignment(h, mp, b.addressesIn(img)); ok {
-		b.cfg.Fetchers.Add([]fetcher.Assignment{a})
-	}
+	h.ReportCorruption() // so that new corruption at the same offsets is reported again
+	b.startFetchers(b.Image(), h)
+	b.repairs.wake() // to list the replica's defects again
+	b.repairs.wakeSetAside()
 }
-
-// isReportedLost tells that the controller is to regard the replica as lost.
-func (h *hosted) isReportedLost() bool { return h.lacksRecords() || h.reportedDamaged.Load() }

@@ -79,7 +79,7 @@ func (c *cable) read(r peer.ReplicaFetch, p *peer.ReplicaFetchPartition, acknowl
 		return fp, true
 	}
 	part.Sent(r.Replica, res.Slice.Len())
-	fp.HighWatermark, fp.LogStart = res.HW, res.LogStart
+	fp.HighWatermark, fp.LogStart, fp.Compaction, fp.Gap = res.HW, res.LogStart, res.Compaction, res.Gap
 	fp.Records = make([]byte, res.Slice.Len())
 	if _, err := res.Slice.ReadInto(fp.Records); err != nil {
 		fp.Code = peer.CodeStorageError

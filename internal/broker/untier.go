@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"tidemark/internal/fetcher"
 	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -41,7 +40,7 @@ func (b *Broker) beginDisabling(prev, img *metadata.Image) {
 // lacksUntieredRange reports whether a replica that cannot be elected has a remote range although its topic is not tiered.
 func (b *Broker) lacksUntieredRange(h *hosted, mp *metadata.Partition, img *metadata.Image) bool {
 	electable := mp.IsElectable(b.cfg.Self)
-	_, removed := h.P.Log().RemovedWhileClosed() // such segments only look like a remote range; see startgap.go
+	_, removed := h.P.Log().RemovedWhileClosed() // such segments only look like a remote range; see recovery.LostStart
 	return !electable && removed == 0 && h.P.Log().HasRemoteRange() && !img.IsTiered(h.P.TP().Topic)
 }
 
@@ -49,8 +48,7 @@ func awaitsRebuild(c change) bool { return c.h != nil && c.h.untiered }
 
 // dropRemoteRanges is phase 3. The metadata must be current: an older image may predate the enabling. The caller holds apply.
 func (b *Broker) dropRemoteRanges(img *metadata.Image) {
-	var start []fetcher.Assignment
-	at := b.addressesIn(img)
+	var start []*hosted
 	for _, h := range b.set.Load().sorted {
 		if !h.untiered && !h.P.Log().HasRemoteRange() {
 			continue
@@ -76,12 +74,8 @@ func (b *Broker) dropRemoteRanges(img *metadata.Image) {
 		perform(h.P)
 		if h.untiered {
 			h.untiered = false
-			if a, ok := b.assignment(h, mp, at); ok {
-				start = append(start, a)
-			}
+			start = append(start, h)
 		}
 	}
-	if len(start) > 0 {
-		b.cfg.Fetchers.Add(start)
-	}
+	b.startFetchers(img, start...)
 }

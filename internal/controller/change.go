@@ -35,6 +35,7 @@ type change struct {
 	renewed   bool           // min.insync.racks has changed: the epoch rises in any case
 	resetsELR bool           // and the ELR starts anew
 	gapHeld   bool           // the reassignment keeps a replica that may have older records
+	yields    bool           // the leader lacks records, and has asked to hand over
 }
 
 // newChange begins with the present state, but for members of the ISR that are fenced and

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/recovery"
 )
 
 // decideAssignDirs records where replicas live (KIP-858).
@@ -46,7 +47,7 @@ func (c *Core) assignDir(t *step, b *metadata.Broker, a DirAssignment) Code {
 		return UnknownTopic
 	}
 	ch := c.newChange(t.img, where)
-	if a.Dir == model.DamagedDir && !ch.ensureRepairSource(c.eligibility(t.img), b.ID) {
+	if a.Dir == model.DamagedDir && !t.admitRepair(ch, c.eligibility(t.img), b.ID) {
 		return InvalidRequest
 	}
 	if dirOf(p, b.ID) == a.Dir {
@@ -68,6 +69,33 @@ func (c *Core) assignDir(t *step, b *metadata.Broker, a DirAssignment) Code {
 	return OK
 }
 
+// admitRepair reports whether id may leave the ISR for a repair. A leader that has to wait for its turn, or for a larger ISR,
+// stays in the ISR and only hands over to a replica that can serve more.
+func (t *step) admitRepair(ch *change, el eligibility, id model.BrokerID) bool {
+	if !ch.ensureRepairSource(el, id) {
+		return false
+	}
+	after := ch.afterWithdrawal(el, id)
+	if after.enoughInSync() && !recovery.OtherRepairing(t.img, ch.from, id) {
+		return true
+	}
+	if successor := after.next.Leader; ch.from.Leader == id && ch.gap(successor).To < ch.gap(id).To {
+		ch.next.Leader, ch.yields = successor, true
+		t.emitChange(ch, el, ballotOnline, LeaderIncomplete, id)
+	}
+	return false
+}
+
+// afterWithdrawal returns the finished change in which id has left the ISR.
+func (ch *change) afterWithdrawal(el eligibility, id model.BrokerID) *change {
+	trial := *ch
+	trial.next.Dirs = slices.Clone(ch.next.Dirs)
+	trial.setDir(id, model.DamagedDir)
+	trial.shrinkLost(id)
+	trial.finish(el, trial.ballot())
+	return &trial
+}
+
 // ensureRepairSource reports whether the leader that the partition has without id lists no missing record among those
 // that id's repair would truncate. If all successors of id are incomplete, it nominates the one that is complete the earliest.
 func (ch *change) ensureRepairSource(el eligibility, id model.BrokerID) bool {
@@ -84,12 +112,7 @@ func (ch *change) ensureRepairSource(el eligibility, id model.BrokerID) bool {
 			ch.next.Leader = best
 		}
 	}
-	trial := *ch
-	trial.next.Dirs = slices.Clone(ch.next.Dirs)
-	trial.setDir(id, model.DamagedDir)
-	trial.shrinkLost(id)
-	trial.finish(el, trial.ballot())
-	source := trial.next.Leader
+	source := ch.afterWithdrawal(el, id).next.Leader
 	own, other := ch.gap(id), ch.gap(source)
 	// A follower with a start gap refetches from below its start, so it would stall at any hole. A leader only yields for now.
 	fetchesAll := ch.from.Leader != id && !own.NotInherited && own.RefetchFrom <= own.First

@@ -124,8 +124,8 @@ func (ch *change) elect(el eligibility, b ballot) {
 	next := &ch.next
 	candidate := func(r model.BrokerID) bool { return el.acceptable(next, r) == Eligible && ch.electable(el, r) }
 	skipGaps := len(ch.core.gaps) > 0 && ch.hasCompleteCandidate(el)
-	// A leader with a StartGap yields by itself: it knows its followers' logs, and a new one may not have reported its gap yet.
-	stays := func(r model.BrokerID) bool { return r == ch.from.Leader && b != ballotPreferred }
+	// A leader with a defect yields by itself: it knows its followers' logs, and a new one may not have reported its gap yet.
+	stays := func(r model.BrokerID) bool { return r == ch.from.Leader && b != ballotPreferred && !ch.yields }
 	complete := func(r model.BrokerID) bool { return candidate(r) && !(skipGaps && ch.hasStartGap(r) && !stays(r)) }
 	able := func(r model.BrokerID) bool {
 		return complete(r) && !(ch.unreached(r) && ch.hasReachedCandidate(el, complete))

@@ -55,6 +55,7 @@ const (
 	ReassignmentStep                     // a reassignment began, completed or was cancelled
 	DirectoryAssigned                    // a broker placed the replica
 	DirectoryFull                        // the disk of the leader's directory takes no records
+	LeaderIncomplete                     // the leader lacks records, and stays in the ISR
 	FencedBefore                         // an earlier controller fenced the broker, and didn't finish
 	LogsReported                         // a broker reported its replica of a leaderless partition
 	LeaderDemoted                        // the leader is draining, in maintenance or degraded
@@ -78,7 +79,8 @@ var reasonNames = [...]string{
 	CaughtUp: "caught-up", LeaderProposed: "leader-proposed", PreferredElection: "preferred-election",
 	UncleanElection: "unclean-election", ReassignmentStep: "reassignment", DirectoryAssigned: "directory-assigned",
 	DirectoryFull: "disk-full", FencedBefore: "fenced-before", LogsReported: "logs-reported",
-	LeaderDemoted: "leader-demoted", IntentChanged: "intent-changed", IntentRejected: "intent-rejected",
+	LeaderIncomplete: "leader-incomplete",
+	LeaderDemoted:    "leader-demoted", IntentChanged: "intent-changed", IntentRejected: "intent-rejected",
 	ReplicaMove: "replica-move", MoveBlocked: "move-blocked", BrokerIsolated: "broker-isolated",
 	BrokerOnProbation: "broker-probation", BrokerReturning: "broker-returning", BrokerRecovered: "broker-recovered",
 	PartitionRecreated: "partition-recreated", OlderDirectories: "older-directories", MinRacksChanged: "min-racks-changed",

@@ -15,13 +15,14 @@ func (q *inquiry) removedSegments(n *report.Node, failed map[model.TopicPartitio
 	example *report.FailedReplica) draft {
 	f := draft{Code: CodeSegmentsRemoved, Severity: Warning, Culprit: brokerCulprit(n.ID),
 		Advice: "Restore the files before the broker restarts. A restart refetches the records if another replica is complete " +
+			"and the ISR can spare this one " +
 			"(the oldest ones only if two others are in sync). Otherwise this replica loses them. " +
 			"To give up all records below that offset, including intact ones, delete them."}
 	for _, p := range q.partitions {
 		if r := failed[p.TP]; r != nil && r.SkipFile != "" && f.Severity != Critical {
 			example = r
-			f.Advice = "While this replica leads, consumers, new replicas and coordinators stop at these offsets. It is repaired once " +
-				"a replica that has them is in sync. If none has, restore the files and restart the broker. To give the records up " +
+			f.Advice = "While this replica leads, consumers, new replicas and coordinators stop at these offsets. Its repair needs " +
+				"an in-sync replica that has them. If none has, restore the files and restart the broker. To give the records up " +
 				"instead, create the empty file " + r.SkipFile + " before that restart."
 			if p.Leader == n.ID {
 				f.Severity = Critical
@@ -38,6 +39,7 @@ func (q *inquiry) removedSegments(n *report.Node, failed map[model.TopicPartitio
 	}
 	f.Sentence = fmt.Sprintf("Segment files were removed from %s on broker %s (%s)",
 		count(len(failed), "replica", "replicas"), q.brokerLabel(n.ID), describeFailed(example))
+	adviseOnRepair(&f, n, model.TopicPartition{Topic: example.Topic, Partition: example.Partition})
 	return f
 }
 
@@ -63,13 +65,15 @@ func (q *inquiry) checkCorruptReplicas(n *report.Node) {
 	if i := slices.IndexFunc(affected, func(p Placed) bool { return p.Leader == n.ID }); i >= 0 {
 		example, severity = affected[i].TP, Critical
 	}
-	q.add(draft{Code: CodeRecordsDamaged, Severity: severity, Culprit: brokerCulprit(n.ID),
+	f := draft{Code: CodeRecordsDamaged, Severity: severity, Culprit: brokerCulprit(n.ID),
 		Sentence: fmt.Sprintf("Broker %s has corrupt records in %s (%s: offsets %d to %d)", q.brokerLabel(n.ID),
 			count(len(affected), "replica", "replicas"), example, corrupt[example].From, corrupt[example].To-1),
-		Advice: "Reads from this replica stop at these offsets. It is repaired once a replica that has them is in sync. " +
+		Advice: "Reads from this replica stop at these offsets. Its repair needs an in-sync replica that has them. " +
 			"If none has, restore the file and restart the broker, or move the consumers past them. In that case, this finding " +
 			"stays until those records expire or are deleted. Check the broker's disk.",
-		Command: "tidemark durability " + legible.ShellWord(example.Topic) + " " + q.bootstrap()}, nil)
+		Command: "tidemark durability " + legible.ShellWord(example.Topic) + " " + q.bootstrap()}
+	adviseOnRepair(&f, n, example)
+	q.add(f, nil)
 }
 
 // checkShortfalls reports a leader's in-sync followers whose ranges are shorter than its own, unless they report that themselves.

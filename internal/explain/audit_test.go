@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/model"
+	"tidemark/internal/recovery"
 )
 
 func TestAuditFindings(t *testing.T) {
@@ -32,7 +33,20 @@ func TestAuditFindings(t *testing.T) {
 			e.Nodes[id].CorruptReplicas = []report.CorruptReplica{{Topic: topic, Offsets: report.Offsets{From: 2, To: 5}}}
 		}
 	}
+	repair := func(state recovery.State, defect func(*Evidence)) func(*Evidence) {
+		return func(e *Evidence) {
+			defect(e)
+			e.Nodes[2].Repairs = []report.Repair{{Topic: "t", State: state, LogEnd: 7,
+				Offsets: report.Offsets{From: 2, To: 5}, Finished: e.At}}
+		}
+	}
+	truncated := func(*Evidence) {}
 	runCases(t, []diagnosisCase{
+		{"a repair at the minimum ISR", repair(recovery.NeededInISR, corrupt(2, "t")), "RECORDS_DAMAGED broker 2 warning",
+			"lower the topic's min.insync.replicas"},
+		{"a repair after another", repair(recovery.OtherRepair, hole(2)), "SEGMENTS_REMOVED broker 2 warning", "t-0 is waiting"},
+		{"a stalled repair", repair(recovery.Stalled, truncated), "REPAIR_STALLED broker 2 warning", "t-0: at offset 7"},
+		{"a finished repair", repair("", truncated), "REPLICA_REPAIRED broker 2 note", "t-0: offsets 2 to 4"},
 		{"a corrupt leader", corrupt(1, "t"), "RECORDS_DAMAGED broker 1 critical", "t-0: offsets 2 to 4"},
 		{"a corrupt follower", corrupt(2, "t"), "RECORDS_DAMAGED broker 2 warning", "t-0: offsets 2 to 4"},
 		{"a corrupt replica of a deleted topic", corrupt(1, "deleted"), "", ""},

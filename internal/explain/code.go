@@ -34,6 +34,8 @@ const (
 	CodeBatchTooLarge          Code = "BATCH_TOO_LARGE"
 	CodeAppendFailed           Code = "APPEND_FAILED"
 	CodeRecordsDamaged         Code = "RECORDS_DAMAGED"
+	CodeRepairStalled          Code = "REPAIR_STALLED"
+	CodeReplicaRepaired        Code = "REPLICA_REPAIRED"
 	CodeFlapping               Code = "FLAPPING"
 	CodeReplicasBehind         Code = "REPLICAS_BEHIND"
 	CodeNoLeader               Code = "NO_LEADER"

@@ -52,6 +52,8 @@ var codeTable = []codeRow{
 		meaning: "a follower cannot append to its log"},
 	{code: CodeRecordsDamaged,
 		meaning: "a follower receives corrupt records, or a replica has some that are not yet [repaired](../operations/corruption.md)"},
+	{code: CodeRepairStalled, meaning: "a replica that was truncated for a repair has fetched nothing for 30 s"},
+	{code: CodeReplicaRepaired, traits: neverRootCause, meaning: "a repair has finished in the last 10 minutes"},
 	{code: CodeFlapping,
 		meaning: "a follower repeatedly leaves and rejoins the ISR"},
 	{code: CodeReplicasBehind, meaning: "followers are out of sync for a reason that has no code of its own"},

@@ -84,6 +84,7 @@ func checkFailedReplicas(q *inquiry) {
 			q.add(q.removedSegments(n, failed, example), nil)
 		}
 		q.checkCorruptReplicas(n)
+		q.checkRepairs(n)
 		q.checkShortfalls(n)
 	}
 }

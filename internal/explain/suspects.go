@@ -97,7 +97,7 @@ var listenerSettings = []string{"listeners", "advertised.listeners", "max.connec
 func (f *draft) canFollow(c Change) bool {
 	outage := isPlainOutage(f) || slices.Contains([]Code{CodeRackOffline, CodeBrokerStopping, CodeBrokerStarting}, f.Code)
 	switch {
-	case f.Code == CodeSegmentsRemoved, f.Code == CodeRecordsDamaged: // by another program or the hardware
+	case f.Code == CodeSegmentsRemoved, f.Code == CodeRecordsDamaged, f.Code == CodeReplicaRepaired: // by another program or the hardware
 		return false
 	case !outage || c.Kind != "":
 		return true

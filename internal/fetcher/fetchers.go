@@ -166,6 +166,7 @@ type Fetchers struct {
 
 	bootstraps     sync.WaitGroup
 	bootstrapSlots chan struct{}
+	checkSlots     chan struct{}
 
 	// listing is also held by each change of mu.loops or of a loop's mu.parts. Metrics read both under it
 	// alone, because the other locks can be held during disk I/O.
@@ -182,7 +183,7 @@ type Fetchers struct {
 // New returns Fetchers without partitions.
 func New(cfg Config) *Fetchers {
 	cfg.setDefaults()
-	f := &Fetchers{cfg: cfg, bootstrapSlots: make(chan struct{}, bootstrapsMax)}
+	f := &Fetchers{cfg: cfg, bootstrapSlots: make(chan struct{}, bootstrapsMax), checkSlots: make(chan struct{}, checksMax)}
 	f.memory.total = cfg.MemoryBytes
 	f.mu.n = int32(cfg.Loops)
 	f.mu.loops = make(map[loopKey]*loop)

@@ -3,7 +3,6 @@ package logdir
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,12 +13,6 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 )
-
-// damage is what is known of a replica's damaged records.
-type damage struct {
-	base  model.Offset   // see DamagedFrom
-	known []model.Offset // where each run of damage begins that was told
-}
 
 // suspicion is a segment to check.
 type suspicion struct {
@@ -35,7 +28,7 @@ type checks struct {
 	mu   struct {
 		sync.Mutex
 		suspects map[*Replica]suspicion
-		damaged  map[*Replica]*damage
+		reported map[*Replica][]model.Offset // where each corrupt range begins that the journal has
 	}
 	scrubbed, found atomic.Int64
 }
@@ -43,7 +36,7 @@ type checks struct {
 func newChecks(ds *Dirs) *checks {
 	c := &checks{ds: ds, kick: make(chan struct{}, 1)}
 	c.mu.suspects = make(map[*Replica]suspicion)
-	c.mu.damaged = make(map[*Replica]*damage)
+	c.mu.reported = make(map[*Replica][]model.Offset)
 	return c
 }
 
@@ -116,10 +109,7 @@ func (r *Replica) checkpointDamage() {
 
 // review takes up what the log knows of its damage; why says who found it.
 func (c *checks) review(r *Replica, why string) {
-	for _, d := range r.P.Log().Damages() {
-		if !c.isNews(r, d) {
-			continue
-		}
+	for _, d := range c.unreported(r) {
 		c.found.Add(1)
 		e := eventOf(journal.ReplicaDamaged, r.P.TP(), why, d.String())
 		e.Offset, e.LogEnd, e.HighWatermark, e.Dir = d.After, r.P.LogEnd(), r.P.HighWatermark(), r.Dir().Path
@@ -128,53 +118,29 @@ func (c *checks) review(r *Replica, why string) {
 	}
 }
 
-func (c *checks) isNews(r *Replica, d commitlog.Damage) bool {
+// unreported returns the corruption that is new since the last call.
+func (c *checks) unreported(r *Replica) (news []commitlog.Damage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.mu.damaged[r]
-	if s == nil {
-		s = &damage{base: d.RefetchFrom()}
-		c.mu.damaged[r] = s
+	before := c.mu.reported[r]
+	delete(c.mu.reported, r)
+	for _, d := range r.P.Log().Damages() {
+		c.mu.reported[r] = append(c.mu.reported[r], d.After)
+		if !slices.Contains(before, d.After) {
+			news = append(news, d)
+		}
 	}
-	if slices.Contains(s.known, d.After) {
-		return false
-	}
-	s.base, s.known = min(s.base, d.RefetchFrom()), append(s.known, d.After)
-	return true
+	return news
 }
 
-// Damaged lists the replicas with damaged records, until Healed, by topic and partition.
-func (ds *Dirs) Damaged() []*Replica {
-	c := ds.checks
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(c.mu.damaged), func(x, y *Replica) int { return x.P.TP().Compare(y.P.TP()) })
-}
-
-// DamagedFrom is where a repair truncates the log, or NoOffset.
-func (r *Replica) DamagedFrom() model.Offset {
-	c := r.Dir().ds.checks
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if d := c.mu.damaged[r]; d != nil {
-		return d.base
-	}
-	return model.NoOffset
-}
-
-// Healed takes a replica off the list: its damaged records were cut.
-func (r *Replica) Healed() {
-	c := r.Dir().ds.checks
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.mu.damaged, r)
-}
+// ReportCorruption journals the corruption that only a read has met so far, and forgets what has left the log.
+func (r *Replica) ReportCorruption() { r.Dir().ds.checks.review(r, partition.SuspectRead) }
 
 // forget drops what is known of a replica that is deleted.
 func (c *checks) forget(r *Replica) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.mu.damaged, r)
+	delete(c.mu.reported, r)
 	delete(c.mu.suspects, r)
 }
 

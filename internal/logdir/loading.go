@@ -31,20 +31,20 @@ func (ds *Dirs) Recovery() []Recovering {
 	return out
 }
 
-// recovery follows the segments of one log that is being opened.
-type recovery struct {
+// logRecovery follows the segments of one log that is being opened.
+type logRecovery struct {
 	of    *unloaded
 	known int   // segments of this log, in of.segments
 	bytes int64 // of this log, in of.bytes
 }
 
 // recovery begins with a log of which a start has counted some bytes.
-func (d *Dir) recovery(tp model.TopicPartition) recovery {
-	return recovery{of: &d.left, bytes: d.unchecked[tp]}
+func (d *Dir) recovery(tp model.TopicPartition) logRecovery {
+	return logRecovery{of: &d.left, bytes: d.unchecked[tp]}
 }
 
 // progress takes in how many segments were read, of how many.
-func (r *recovery) progress(done, total int) {
+func (r *logRecovery) progress(done, total int) {
 	r.of.segments.Add(int64(total - done - r.known))
 	r.known = total - done
 	if left := total - done; done > 0 { // as if all were of the same size
@@ -55,7 +55,7 @@ func (r *recovery) progress(done, total int) {
 }
 
 // end takes back what won't be read: the log is open, or can't be.
-func (r *recovery) end() {
+func (r *logRecovery) end() {
 	r.of.segments.Add(int64(-r.known))
 	r.of.bytes.Add(-r.bytes)
 	r.known, r.bytes = 0, 0

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/recovery"
 )
 
 // An open file accepts writes after another program has removed it, so no operation fails until the
@@ -110,12 +111,6 @@ func (r *Replica) lastRemoval() commitlog.MissingSegments {
 	return commitlog.MissingSegments{}
 }
 
-// removedUpTo is the end of the newest segment that an audit or startup has found missing, or 0.
-func (r *Replica) removedUpTo() model.Offset {
-	hole, _ := r.P.Log().RemovedAtOpen()
-	return max(r.lastRemoval().UpTo, hole.To)
-}
-
 // Removed returns the segments that the last check missed, unless their records are deleted.
 func (r *Replica) Removed() (last commitlog.MissingSegments, ok bool) {
 	if last = r.lastRemoval(); last.UpTo > r.P.Log().Start() {
@@ -178,7 +173,7 @@ func (r *Replica) checkLogStart() {
 
 // HasSpaceFor reports whether the directory can take twice the estimated size of a gap, with a margin.
 // Segments are often removed to rescue a full disk.
-func (r *Replica) HasSpaceFor(gap partition.StartGap) bool {
+func (r *Replica) HasSpaceFor(gap recovery.Defect) bool {
 	free, total, known := r.Dir().measure()
 	log := r.P.Log()
 	perOffset := float64(log.Size()) / float64(max(log.End()-gap.To, 1))

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/recovery"
 	"tidemark/internal/vfs"
 )
 
@@ -148,8 +149,8 @@ func TestAuditWritesTheSegmentList(t *testing.T) {
 		stop(ds)
 		ds = start()
 		defer stop(ds)
-		if err != nil || len(ds.Damaged()) != 1 {
-			t.Errorf("%d replicas are known to be damaged at startup: %v", len(ds.Damaged()), err)
+		if _, found := ds.Replicas()[0].Defects().Of(recovery.Missing); err != nil || !found {
+			t.Errorf("defects at startup: %v, %v", ds.Replicas()[0].Defects(), err)
 		}
 	})
 }
@@ -198,7 +199,8 @@ func TestCheckOfFilesFindsAShortenedSegment(t *testing.T) {
 				r := ds.Replicas()[0]
 				before := r.CheckFiles()
 				synctest.Wait()
-				if after := r.CheckFiles(); before || !after || r.DamagedFrom() != base {
+				after := r.CheckFiles()
+				if d, found := r.Defects().Unreadable(); before || !after || !found || d.RefetchFrom != base {
 					t.Errorf("segment %d %s: the checks return %v and %v, with %v", base, how, before, after, p.Log().Damages())
 				}
 			})

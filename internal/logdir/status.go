@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/recovery"
 )
 
 // Status is one log directory and what is in it.
@@ -30,7 +31,7 @@ type FailedReplica struct {
 	Err    error
 	Online bool // it only lacks closed segments
 	// Gap is set if the log starts beyond the permitted offset, and the replica leads or its leader has the records.
-	Gap *partition.StartGap
+	Gap *recovery.Defect
 	// SkipFile is set if reads stop at a removed segment. Creating this file gives its records up.
 	SkipFile string
 }
@@ -78,23 +79,36 @@ func (ds *Dirs) status(measure func(*Dir) (free, total uint64, known bool)) []St
 			out[i].Replicas = make([]*partition.Partition, 0, many[i])
 		}
 		out[i].Replicas = append(out[i].Replicas, r.P)
-		gap, _ := r.P.StartGap()
-		if gap.Shared { // the leader reports it
-			gap = partition.StartGap{}
-		}
 		if err := r.failure.Load(); err != nil && out[i].Err == nil {
 			out[i].Failed = append(out[i].Failed, FailedReplica{TP: r.P.TP(), Err: *err})
-		} else if upTo := max(r.removedUpTo(), gap.To); upTo > 0 && out[i].Err == nil {
-			f := FailedReplica{TP: r.P.TP(), Err: fmt.Errorf("below offset %d", upTo), Online: true}
-			if gap.Leads || gap.Repairable {
-				f.Gap, f.Err = new(gap), fmt.Errorf("the log starts at offset %d, but only %d is permitted", gap.To, gap.From)
-			} else if hole, found := r.P.Log().RemovedAtOpen(); found {
-				f.SkipFile, f.Err = path.Join(r.P.Log().Dir(), hole.SkipFile()), fmt.Errorf("offsets %d to %d", hole.From, hole.To-1)
-			}
+		} else if f, found := r.lacksFiles(); found && out[i].Err == nil {
 			out[i].Failed = append(out[i].Failed, f)
 		}
 	}
 	return out
+}
+
+// lacksFiles sums up the defects that are due to removed files.
+func (r *Replica) lacksFiles() (f FailedReplica, found bool) {
+	var upTo model.Offset
+	for _, d := range r.Defects() {
+		if d.Reported() && d.Kind.FilesRemoved {
+			upTo = max(upTo, d.To)
+			if d.Peers != recovery.PeersUnknown {
+				f.Gap = new(d)
+			}
+		}
+	}
+	if upTo == 0 {
+		return f, false
+	}
+	f.TP, f.Online, f.Err = r.P.TP(), true, fmt.Errorf("below offset %d", upTo)
+	if f.Gap != nil {
+		f.Err = fmt.Errorf("the log starts at offset %d, but only %d is permitted", f.Gap.To, f.Gap.From)
+	} else if hole, found := r.P.Log().RemovedAtOpen(); found {
+		f.SkipFile, f.Err = path.Join(r.P.Log().Dir(), hole.SkipFile()), fmt.Errorf("offsets %d to %d", hole.From, hole.To-1)
+	}
+	return f, true
 }
 
 // usagePatience is how long Status waits for statfs, which hangs with a network file system.

@@ -4,22 +4,19 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/internal/model"
 	"tidemark/internal/partition"
 )
 
 // Verification is the result of a replica's background checks. A time is zero if that check has not finished since startup.
 type Verification struct {
-	Audited     time.Time     // the log start offset, and the presence of the segment files
-	Scrubbed    time.Time     // the checksums of all local batches
-	ScrubPass   time.Duration // the estimate for its log directory; 0 without a scrub
-	RemovedUpTo model.Offset  // the end of the newest missing segment file, or 0
-	Corrupt     bool
+	Audited   time.Time     // the log start offset, and the presence of the segment files
+	Scrubbed  time.Time     // the checksums of all local batches
+	ScrubPass time.Duration // the estimate for its log directory; 0 without a scrub
 }
 
 // Verification never waits for the disk.
 func (r *Replica) Verification() Verification {
-	v := Verification{RemovedUpTo: r.removedUpTo(), Corrupt: r.DamagedFrom() != model.NoOffset}
+	var v Verification
 	v.ScrubPass = time.Duration(r.Dir().scrubPass.Load())
 	if ms := r.auditedMs.Load(); ms != 0 {
 		v.Audited = time.UnixMilli(ms)

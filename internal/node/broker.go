@@ -139,7 +139,8 @@ func openBrokers(o Options, id identity, events *status.Tally, requests *server.
 		Log:          o.Log.With("logger", "broker"), Now: time.Now, TrustedNow: o.clock.Now,
 		DirFailed: b.dirFailed, SpaceChanged: func() { b.lifecycle.SpaceChanged() },
 		LogsChanged: func() { b.lifecycle.LogsChanged() }, LogsCompared: func() bool { return b.lifecycle.LogsCompared() },
-		StateDir: c.StateDir, LostFound: attic, Settings: c.Replicas, ProduceLatency: produceLatency(requests),
+		RepairsArbitrated: func() bool { return b.lifecycle.RepairsArbitrated() },
+		StateDir:          c.StateDir, LostFound: attic, Settings: c.Replicas, ProduceLatency: produceLatency(requests),
 		Producers: &b.producerMemory, Remote: remote, RemoteStore: b.remoteStore(), Mirrors: b.openMirrors(o),
 	})
 	if err != nil {

@@ -139,6 +139,7 @@ func (l *Lifecycle) heartbeat() error {
 }
 
 func (l *Lifecycle) onAnswer(h peer.Heartbeat, res peer.HeartbeatResult) {
+	l.arbitrated.Store(res.Arbitrates)
 	l.healthHeeded.Store(res.HeedsHealth)
 	l.demotedAt.Store(int64(res.DemotedAt))
 	if res.WantUsage && h.Usage == nil {

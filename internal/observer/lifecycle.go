@@ -127,6 +127,7 @@ type Lifecycle struct {
 
 	usage        usageReporter
 	logsIgnored  atomic.Bool // by the controller that sent the last heartbeat response
+	arbitrated   atomic.Bool
 	healthHeeded atomic.Bool // likewise
 	demotedAt    atomic.Int64
 
@@ -221,6 +222,9 @@ func (l *Lifecycle) SpaceChanged() { l.wake() }
 
 // LogsChanged sends a heartbeat now, because LogReports or FileChecks has new entries.
 func (l *Lifecycle) LogsChanged() { l.wake() }
+
+// RepairsArbitrated reports whether the last heartbeat reached a controller that recovery.Arbitrates.
+func (l *Lifecycle) RepairsArbitrated() bool { return l.arbitrated.Load() }
 
 // LogsCompared reports whether the active controller elects by best log. It is true before
 // the first heartbeat response, when the broker is still fenced.

@@ -13,7 +13,7 @@ import (
 )
 
 // Every advance of the log start offset has a cause, which names the highest offset that it permits. A replica whose log
-// starts beyond that offset has a StartGap. Followers adopt their leader's log start offset, so a leader with a gap sends
+// starts beyond that offset has a gap. Followers adopt their leader's log start offset, so a leader with a gap sends
 // them only the permitted one, until the broker has handed the partition to a replica that has the records.
 //
 // The log stores the latest cause, and finds a gap when it is opened (commitlog.Log.RemovedWhileClosed).
@@ -48,9 +48,6 @@ func advanceOf(c commitlog.StartCause) StartAdvance {
 	}
 	return a
 }
-
-// StartGap is the offsets that a replica lacks although no cause permitted their deletion.
-type StartGap = recovery.StartGap
 
 // startAccount is guarded by Partition.mu. StartAdvance and actual change only with appendMu held as well.
 type startAccount struct {
@@ -180,7 +177,7 @@ func (p *Partition) LastAdvance() StartAdvance {
 }
 
 // AuditStart is StartGap, but also notices an advance that bypassed the causes. It may wait for a running deletion.
-func (p *Partition) AuditStart() (StartGap, bool) {
+func (p *Partition) AuditStart() (recovery.Defect, bool) {
 	p.mu.Lock()
 	moved := p.mu.start.actual != p.log.LogStart()
 	p.mu.Unlock()
@@ -192,23 +189,30 @@ func (p *Partition) AuditStart() (StartGap, bool) {
 	return p.StartGap()
 }
 
-// StartGap returns the replica's gap, if it has one. It never waits for the disk.
-func (p *Partition) StartGap() (StartGap, bool) {
+// StartGap returns the offsets that the replica lacks although no cause permitted their deletion. It never waits for the disk.
+func (p *Partition) StartGap() (recovery.Defect, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	a := &p.mu.start
 	if !a.hasGap() {
-		return StartGap{}, false
+		return recovery.Defect{}, false
 	}
-	gap := StartGap{From: a.Permitted, To: a.actual}
+	gap := recovery.Defect{Kind: recovery.LostStart, From: a.Permitted, To: a.actual, First: a.actual}
 	switch r := p.mu.role.(type) {
 	case leading:
-		gap.Leads = true
-		gap.Repairable, _ = r.core.FollowersBelow(gap.To)
+		gap.Peers = recovery.NoFollowerHas
+		if inSync, _ := r.core.FollowersBelow(gap.To); inSync {
+			gap.Peers = recovery.PeerHas
+		}
 	case following:
-		if a.leaderStart >= 0 && a.leaderEpoch == r.core.Epoch() {
-			gap.Shared, gap.Repairable = a.leaderStart >= gap.To, a.leaderStart < gap.To
-			gap.Unsettled = gap.Shared && a.leaderGap
+		switch {
+		case a.leaderStart < 0 || a.leaderEpoch != r.core.Epoch():
+		case a.leaderStart < gap.To:
+			gap.Peers = recovery.PeerHas
+		case a.leaderGap:
+			gap.Peers = recovery.LeaderLacks
+		default:
+			gap.Peers = recovery.LeaderConceded
 		}
 	}
 	return gap, true
@@ -220,8 +224,8 @@ func (p *Partition) ConcedeStartGap() {
 	p.appendMu.Lock()
 	defer p.appendMu.Unlock()
 	gap, found := p.StartGap()
-	if gap.Shared {
-		if !gap.Unsettled {
+	if gap.Shared() {
+		if gap.Peers == recovery.LeaderConceded {
 			p.recordStart(CauseLeader, gap.To)
 		}
 		return

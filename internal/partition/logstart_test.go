@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/journal"
 	"tidemark/internal/model"
+	"tidemark/internal/recovery"
 )
 
 // committedLeader leads with the committed offsets 0 to 2.
@@ -27,12 +28,15 @@ func leaderWithGap(t *testing.T) *host {
 	h.noError(h.p.Log().AdvanceStart(2))
 	h.follow(1)
 	h.lead(2, 1, 2)
-	h.wantGap(StartGap{To: 2, Leads: true})
+	h.wantGap(recovery.Defect{To: 2, Peers: recovery.NoFollowerHas})
 	return h
 }
 
-func (h *host) wantGap(want StartGap) {
+func (h *host) wantGap(want recovery.Defect) {
 	h.t.Helper()
+	if want.To > 0 {
+		want.Kind, want.First = recovery.LostStart, want.To
+	}
 	if got, _ := h.p.AuditStart(); got != want {
 		h.t.Fatalf("gap %+v, want %+v", got, want)
 	}
@@ -69,7 +73,7 @@ func TestLogStartCauses(t *testing.T) {
 		if a.Cause != cause || a.Permitted != 3 || strings.Contains(a.Setting, "retention.ms=") != (cause == CauseRetention) {
 			t.Errorf("%s: %+v", cause, a)
 		}
-		h.wantGap(StartGap{})
+		h.wantGap(recovery.Defect{})
 	}
 }
 
@@ -79,7 +83,7 @@ func TestTieredLogStartCauses(t *testing.T) {
 		if a := h.p.LastAdvance(); a.Cause != cause || a.Permitted != start || h.p.LogStart() != start {
 			t.Errorf("the log starts at %d after %+v, want %d after %s", h.p.LogStart(), a, start, cause)
 		}
-		h.wantGap(StartGap{})
+		h.wantGap(recovery.Defect{})
 	}
 	leader, r := tieredLeader(t)
 	follower := newTieredHost(t, r)
@@ -104,23 +108,23 @@ func TestTieredLogStartCauses(t *testing.T) {
 func TestLeaderDoesNotSpreadItsGap(t *testing.T) {
 	h := leaderWithGap(t)
 	h.wantStartSent(3, 0, 0)
-	h.wantGap(StartGap{To: 2, Leads: true}) // 3 is not in sync
+	h.wantGap(recovery.Defect{To: 2, Peers: recovery.NoFollowerHas}) // 3 is not in sync
 	h.wantStartSent(2, 0, 0)
-	h.wantGap(StartGap{To: 2, Leads: true, Repairable: true})
+	h.wantGap(recovery.Defect{To: 2, Peers: recovery.PeerHas})
 	for _, before := range []model.Offset{1, 2} { // an operator gives the records up
 		_, err := h.p.DeleteRecords(before)
 		h.noError(err)
 		h.wantStartSent(2, 0, before)
 	}
-	h.wantGap(StartGap{})
+	h.wantGap(recovery.Defect{})
 }
 
 func TestGapIsLostOnlyIfEveryReplicaHasIt(t *testing.T) {
 	h := leaderWithGap(t)
 	h.wantStartSent(2, 2, 2)
-	h.wantGap(StartGap{To: 2, Leads: true})
+	h.wantGap(recovery.Defect{To: 2, Peers: recovery.NoFollowerHas})
 	h.wantStartSent(3, 2, 2)
-	h.wantGap(StartGap{})
+	h.wantGap(recovery.Defect{})
 	if !slices.ContainsFunc(h.events, func(e journal.Event) bool {
 		return e.Kind == journal.RecordsLost && e.Offset == 0 && e.HighWatermark == 2
 	}) {
@@ -132,14 +136,14 @@ func TestFollowerRefetchesItsGap(t *testing.T) {
 	h := leaderWithGap(t)
 	h.follow(3)
 	h.noError(h.p.AppendAsFollower(Replicated{Epoch: 3, Offset: 3, LeaderHW: 3, LogStart: 2}))
-	h.wantGap(StartGap{To: 2, Shared: true})
+	h.wantGap(recovery.Defect{To: 2, Peers: recovery.LeaderConceded})
 	h.follow(4)
 	h.noError(h.p.AppendAsFollower(Replicated{Epoch: 4, Offset: 3, LeaderHW: 3}))
-	h.wantGap(StartGap{To: 2, Repairable: true})
+	h.wantGap(recovery.Defect{To: 2, Peers: recovery.PeerHas})
 	h.follow(5) // the next leader may lack the records
-	h.wantGap(StartGap{To: 2})
+	h.wantGap(recovery.Defect{To: 2})
 	h.noError(h.p.Refetch(5, model.NoOffset))
-	h.wantGap(StartGap{})
+	h.wantGap(recovery.Defect{})
 	if h.p.LogEnd() != 0 || h.p.HighWatermark() != 0 {
 		t.Errorf("refetches from %d with high watermark %d", h.p.LogEnd(), h.p.HighWatermark())
 	}
@@ -148,7 +152,7 @@ func TestFollowerRefetchesItsGap(t *testing.T) {
 func TestFollowerAcceptsOnlyASharedGap(t *testing.T) {
 	h := leaderWithGap(t)
 	h.follow(3)
-	for i, want := range []StartGap{{To: 2, Repairable: true}, {}} {
+	for i, want := range []recovery.Defect{{To: 2, Peers: recovery.PeerHas}, {}} {
 		h.noError(h.p.AppendAsFollower(Replicated{Epoch: 3, Offset: 3, LeaderHW: 3, LogStart: model.Offset(2 * i)}))
 		h.p.ConcedeStartGap()
 		h.wantGap(want)
@@ -164,12 +168,12 @@ func TestFollowerInheritsTheGapOfItsLeader(t *testing.T) {
 	h := committedLeader(t)
 	h.follow(1)
 	h.noError(h.p.AppendAsFollower(Replicated{Epoch: 1, Offset: 3, LeaderHW: 3, LogStart: 2}))
-	h.wantGap(StartGap{})
+	h.wantGap(recovery.Defect{})
 	h.noError(h.p.AppendAsFollower(response))
 	h.p.ConcedeStartGap()
-	h.wantGap(StartGap{To: 2, Shared: true, Unsettled: true})
+	h.wantGap(recovery.Defect{To: 2, Peers: recovery.LeaderLacks})
 	h.noError(h.p.AppendAsFollower(Replicated{Epoch: 1, Offset: 3, LeaderHW: 3, LogStart: 2})) // the leader gave up
-	h.wantGap(StartGap{To: 2, Shared: true})
+	h.wantGap(recovery.Defect{To: 2, Peers: recovery.LeaderConceded})
 
 	sent, err = leader.p.Fetch(Fetch{Replica: 3, ReplicaEpoch: 1, Offset: 3, CurrentEpoch: 2, LastFetchedEpoch: -1, LogStart: 1})
 	leader.noError(err)
@@ -177,14 +181,14 @@ func TestFollowerInheritsTheGapOfItsLeader(t *testing.T) {
 	longer.follow(1)
 	longer.noError(longer.p.AppendAsFollower(Replicated{Epoch: 1, Offset: 3, LeaderHW: 3, LogStart: 1}))
 	longer.noError(longer.p.AppendAsFollower(Replicated{Epoch: 1, Offset: 3, LeaderHW: 3, LogStart: sent.LogStart, Gap: sent.Gap}))
-	longer.wantGap(StartGap{})
+	longer.wantGap(recovery.Defect{})
 
 	deleted := committedLeader(t)
 	_, err = deleted.p.DeleteRecords(2)
 	deleted.noError(err)
 	deleted.follow(1)
 	deleted.noError(deleted.p.AppendAsFollower(response))
-	deleted.wantGap(StartGap{})
+	deleted.wantGap(recovery.Defect{})
 }
 
 func TestLeaderComparesItsFollowers(t *testing.T) {

@@ -40,6 +40,7 @@ type HeartbeatResult struct {
 	ShouldShutdown bool
 	WantUsage      bool         // the controller requests a disk usage report
 	ComparesLogs   bool         // the controller elects by best log
+	Arbitrates     bool         // see recovery.Arbitrates
 	HeedsHealth    bool         // the controller acts on health reports
 	DemotedAt      model.Offset // where it moved this broker's leaderships for its health; 0 if it did not
 }
@@ -93,6 +94,7 @@ func (c *Conn) BrokerHeartbeat(ctx context.Context, h Heartbeat) (HeartbeatResul
 			res.HeedsHealth, res.DemotedAt = true, model.Offset(binary.BigEndian.Uint64(field))
 		}
 		res.ComparesLogs = res.ComparesLogs || tag == wire.TagLogReports
+		res.Arbitrates = res.Arbitrates || tag == wire.TagStartGaps
 		res.WantUsage = res.WantUsage || tag == wire.TagDiskUsage
 	})
 	return res, nil

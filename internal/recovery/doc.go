@@ -1,6 +1,7 @@
 // Package recovery holds the rules for a partition whose replicas may all have lost
 // records: what a replica reports about its log, which log is the best (KIP-966, part 2),
-// and when a replica that is known to be incomplete may lead. It also defines the check of files before a reassignment.
+// and when a replica that is known to be incomplete may lead. It also defines the kinds of Defect, the state machine that
+// repairs them (Repair), and the check of files before a reassignment.
 //
 // It elects no leader and reads no log. The controller, the broker, the simulator and
 // package explain all call these rules, so they cannot disagree.
@@ -12,6 +13,8 @@
 //  2. A last eligible replica (see LastEligible) once held every committed record, so what
 //     is left of its log conflicts with no committed record.
 //  3. A replica claims a Proof only if it still has every record that it acknowledged.
+//  4. A repair truncates a log only while the ISR meets its minimum without that replica, no election can choose
+//     it, and no other replica on a live broker is being repaired.
 //
 // # Wire format
 //

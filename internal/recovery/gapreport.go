@@ -14,7 +14,7 @@ type ListedGap struct {
 	First, To model.Offset
 	// RefetchFrom is where a repair would truncate it.
 	RefetchFrom model.Offset
-	// NotInherited means that it has no StartGap: it is corrupt, or its segments were removed from the running broker. No new replica
+	// NotInherited means that it has no LostStart: it is corrupt, or its segments were removed from the running broker. No new replica
 	// copies such a gap: a leader serves the records from its open files, fails the read or goes offline.
 	NotInherited bool
 }

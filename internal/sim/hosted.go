@@ -36,11 +36,10 @@ type hosted struct {
 	copies   bool       // a fast follower has given up skipping the uploaded segments
 	untiered bool       // it waits for its rebuild after tiering was disabled
 
-	recovery  recovery.Replica
-	gap       recovery.GapRepair
-	missing   model.Offset // the checkpointed high watermark while the log ends below it
-	withdrawn bool         // reports a lost directory while records are missing
-	refetches bool         // it was emptied in this broker epoch, so its leader still takes it for caught up
+	recovery   recovery.Replica
+	repair     recovery.Repair
+	withdrawal recovery.Verdict
+	missing    model.Offset // the checkpointed high watermark while the log ends below it
 
 	verified model.Offset // agrees with the ledger below
 	lastHW   model.Offset
@@ -252,7 +251,9 @@ func (b *broker) role(tp model.TopicPartition, id model.TopicID, m *metadata.Par
 		if h = b.open(tp, id); h == nil {
 			return
 		}
-		h.withdrawn = h.incomplete().MustWithdraw(m, b.previous != model.NoBrokerEpoch)
+		if h.missing != model.NoOffset && h.incomplete().MustWithdraw(m, b.previous != model.NoBrokerEpoch) {
+			h.repair.Disqualify()
+		}
 	}
 	s := partition.State{
 		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch, Replicas: m.Replicas, ISR: m.ISR,

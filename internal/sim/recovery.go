@@ -31,24 +31,29 @@ func (h *hosted) incomplete() recovery.Incomplete {
 
 func (h *hosted) checkCaughtUp() {
 	if h.p.LogEnd() >= h.missing {
-		h.missing, h.refetches = model.NoOffset, false
+		h.recovered()
 	}
+}
+
+func (h *hosted) recovered() {
+	h.repair.Recovered(h.p.LogEnd() >= h.missing, epoch0.Add(dur(h.b.w.now)))
+	h.missing = model.NoOffset
 }
 
 // mayLead is called for a replica that the metadata names leader.
 func (h *hosted) mayLead(m *metadata.Partition) bool {
 	if h.missing != model.NoOffset && !h.incomplete().MayLead(nil, m) {
-		h.withdrawn = true
+		h.repair.Disqualify()
 		return false
 	}
-	h.missing = model.NoOffset
+	h.recovered()
 	return true
 }
 
 // observe runs after the replica has taken its role.
 func (h *hosted) observe(m *metadata.Partition) {
-	if !h.refetches && h.incomplete().Replaced(m) {
-		h.missing = model.NoOffset
+	if !h.repair.Truncated() && h.incomplete().Replaced(m) {
+		h.recovered()
 	}
 	h.recovery.Observe(m)
 	if b := h.b; b.w.cfg.FlushOnAck && h.recovery.InSync() && !b.proofs[h.tp] {
@@ -57,15 +62,7 @@ func (h *hosted) observe(m *metadata.Partition) {
 }
 
 // reportedDir is the directory that the controller should have on record.
-func (h *hosted) reportedDir() model.DirectoryID {
-	if h.withdrawn && h.missing != model.NoOffset {
-		return model.LostDir
-	}
-	if h.gap.Withdrawn() {
-		return model.DamagedDir
-	}
-	return h.b.dir
-}
+func (h *hosted) reportedDir() model.DirectoryID { return h.repair.Dir(h.b.dir) }
 
 func (b *broker) logReports() (reports []recovery.Report) {
 	for _, h := range b.hosted {

@@ -6,11 +6,12 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/controller"
 	"tidemark/internal/model"
 	"tidemark/internal/recovery"
 )
 
-// A cleanup job removes the oldest segments of one broker after its crashes. The repair is recovery.GapRepair, called as in
+// A cleanup job removes the oldest segments of one broker after its crashes. The repair is recovery.Repair, called as in
 // package broker.
 
 // gapCounts show that the runs reach the rules.
@@ -57,8 +58,8 @@ func (h *hosted) replicatedSegment() (string, bool) {
 
 func (b *broker) startGaps() (all []recovery.ListedGap) {
 	for _, h := range b.hosted {
-		if gap, _ := h.p.StartGap(); gap.Open() {
-			all = append(all, recovery.ListedGap{TopicIDPartition: h.key(), First: gap.To, To: gap.To, RefetchFrom: gap.To})
+		if gap, listed := h.defects().Listed(h.key(), h.p.Log().Start()); listed {
+			all = append(all, gap)
 		}
 	}
 	return all
@@ -75,37 +76,65 @@ func (b *broker) fileChecks() recovery.FileChecks {
 	return checks
 }
 
+func (h *hosted) defects() (all recovery.Defects) {
+	if gap, found := h.p.StartGap(); found {
+		all = append(all, gap)
+	}
+	if h.missing != model.NoOffset {
+		all = append(all, recovery.Defect{Kind: recovery.LostTail, From: min(h.p.LogEnd(), h.missing), To: h.missing})
+	}
+	return all
+}
+
 func (b *broker) repairGaps() {
-	self, counts := model.BrokerID(b.id), &b.w.gaps
+	self, counts, now := model.BrokerID(b.id), &b.w.gaps, epoch0.Add(dur(b.w.now))
 	for _, h := range b.hosted {
-		gap, found := h.p.StartGap()
 		_, p, ok := b.img.PartitionByID(h.key())
-		if !ok || !(found || h.gap.Withdrawn()) {
+		leads, epoch := h.p.Leads()
+		if !ok || epoch != p.LeaderEpoch {
 			continue
 		}
-		if gap.Leads {
+		if _, found := h.p.StartGap(); found && leads {
 			counts.led++
 		}
-		// Unlike a real broker, a former leader does not request its permission again: no simulated log is corrupt.
-		facts := recovery.GapFacts{StartGap: gap, Self: self, Image: b.img, Topic: h.topic, Partition: p, MinISR: b.w.cfg.MinISR,
-			Fits: true, Needed: recovery.Electable(p, self), CanWithdraw: true}
-		switch h.gap.Next(facts, epoch0.Add(dur(b.w.now))) {
-		case recovery.GapWithdraw: // see reportedDir
-			if gap.Leads {
+		facts := recovery.Facts{Self: self, Image: b.img, Topic: h.topic, Partition: p, MinISR: b.w.cfg.MinISR,
+			Controller: recovery.Arbitrates, Withdrawal: h.withdrawal, Defects: h.defects(), Fits: true, LogEnd: h.p.LogEnd(),
+			CaughtUp: h.p.CaughtUp()}
+		switch want := h.repair.Next(facts, now); want.Step {
+		case recovery.NoStep:
+			continue
+		case recovery.Withdraw:
+			if leads {
 				counts.yielded++
 			}
-		case recovery.GapRefetch:
+			b.withdraw(h)
+		case recovery.Truncate:
 			counts.refetched++
 			b.w.logf(&b.node, "refetches %s", h.tp)
-			h.missing, h.withdrawn, h.refetches = h.p.HighWatermark(), true, true
+			h.missing = h.p.HighWatermark()
 			b.checkpoint()
-			b.trouble("refetch", h.p.Refetch(p.LeaderEpoch, model.NoOffset))
+			b.trouble("refetch", h.p.Refetch(p.LeaderEpoch, want.From))
 			b.kickLoops()
-		case recovery.GapConcede:
+		case recovery.Finish:
+			h.recovered()
+		case recovery.Concede:
 			h.p.ConcedeStartGap()
 		}
 		b.perform(h)
 	}
+}
+
+func (b *broker) withdraw(h *hosted) {
+	h.withdrawal = recovery.Pending
+	req := &controller.AssignReplicasToDirs{Broker: model.BrokerID(b.id), Epoch: b.epoch,
+		Assignments: []controller.DirAssignment{{Dir: model.DamagedDir, Partition: h.key()}}}
+	b.askController("withdraw", req, func(resp any, err error) {
+		h.withdrawal = recovery.Rejected
+		r, ok := resp.(*controller.AssignReplicasToDirsResponse)
+		if ok && err == nil && !r.Failed() && r.Assignments[0].Code == controller.OK {
+			h.withdrawal = recovery.Accepted
+		}
+	})
 }
 
 // startIsPermitted checks a replica's account of its log start offset.
@@ -122,7 +151,8 @@ func (c *checker) startIsPermitted(h *hosted) {
 
 // unrepairedGap is empty unless the replica has a gap, and leads or could be refetched.
 func (h *hosted) unrepairedGap(replicas int) string {
-	if gap, found := h.p.StartGap(); found && (gap.Leads || replicas > 2 && gap.Open()) {
+	leads, _ := h.p.Leads()
+	if gap, found := h.p.StartGap(); found && (leads || replicas > 2 && gap.Peers != recovery.LeaderConceded) {
 		return fmt.Sprintf("%s %s has the gap %+v", h.b.name, h.tp, gap)
 	}
 	return ""

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"time"
 
 	"tidemark/internal/broker"
@@ -10,6 +9,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/recovery"
 )
 
 // CopyLog is a replica's range and verification, as its own broker reports them.
@@ -67,32 +67,43 @@ func copyLog(r *broker.Replica) CopyLog {
 	log := CopyLog{LogStart: p.LogStart(), HighWatermark: p.HighWatermark(), LogEnd: p.LogEnd(),
 		Start: StartCause(p.LastAdvance()), AuditedAt: v.Audited, ScrubbedAt: v.Scrubbed, ScrubPassSeconds: v.ScrubPass.Seconds()}
 	log.LocalStart = max(local, log.LogStart)
-	switch gap, found := p.StartGap(); {
-	case p.Failure() != nil:
+	if p.Failure() != nil {
 		log.Defect = "is offline"
-	case found && !gap.Shared:
-		log.Defect = fmt.Sprintf("lacks offsets %d to %d without a cause", gap.From, gap.To-1)
-	case v.RemovedUpTo > log.LocalStart:
-		log.Defect = fmt.Sprintf("lacks segment files below offset %d", v.RemovedUpTo)
-	case v.Corrupt:
-		log.Defect = "has corrupt records"
+	} else if d, found := r.Defects().Find(recovery.Defect.Reported); found {
+		log.Defect = d.Kind.Describe(d)
 	}
 	return log
 }
 
-// corruptReplicas omits those that are reported as offline, or as lacking segments since startup.
+// corruptReplicas omits those that are reported as offline, and the defects that are due to removed files.
 func corruptReplicas(replicas []*broker.Replica) (all []report.CorruptReplica) {
 	for _, r := range replicas {
-		if len(all) == report.MaxBehind || r.DamagedFrom() == model.NoOffset || r.P.Failure() != nil {
-			continue
-		}
-		_, removed := r.P.Log().RemovedAtOpen()
-		if damages := r.P.Log().Damages(); len(damages) > 0 && !removed {
+		d, found := r.Defects().Find(func(d recovery.Defect) bool { return d.Reported() && !d.Kind.FilesRemoved })
+		if found && len(all) < report.MaxBehind && r.P.Failure() == nil {
 			all = append(all, report.CorruptReplica{Topic: r.P.TP().Topic, Partition: r.P.TP().Partition,
-				Offsets: report.Offsets{From: damages[0].After, To: damages[0].Next}})
+				Offsets: report.Offsets{From: d.From, To: d.To}})
 		}
 	}
 	return all
+}
+
+// repairs lists the unfinished ones first.
+func repairs(b *broker.Broker, now time.Time) []report.Repair {
+	var all, finished []report.Repair
+	for _, replica := range b.Replicas() {
+		tp := replica.P.TP()
+		p := b.RepairProgress(tp)
+		r := report.Repair{Topic: tp.Topic, Partition: tp.Partition, State: p.State, LogEnd: replica.P.Log().End(),
+			Offsets: report.Offsets{From: p.Defect.From, To: p.Defect.To}, Finished: p.Finished, Restored: p.Restored}
+		switch {
+		case p.State != "" && replica.P.Failure() == nil:
+			all = append(all, r)
+		case p.State == "" && now.Sub(p.Finished) < report.RepairWindow:
+			finished = append(finished, r)
+		}
+	}
+	all = append(all, finished...)
+	return all[:min(len(all), report.MaxBehind)]
 }
 
 func shortfalls(replicas []*broker.Replica) (all []report.Shortfall) {

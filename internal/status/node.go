@@ -111,6 +111,7 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 		}
 	}
 	out.CorruptReplicas = corruptReplicas(parts.Broker.Broker.Replicas())
+	out.Repairs = repairs(parts.Broker.Broker, now)
 	out.Shortfalls = shortfalls(parts.Broker.Broker.Replicas())
 	out.ReplicationLinks = parts.Broker.Sessions.Paths(now)
 	out.Leaderless = leaderless(parts.Broker, parts.image())

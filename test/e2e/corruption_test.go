@@ -126,6 +126,7 @@ func TestDamagedSegmentIsFetchedAgain(t *testing.T) {
 		})
 	}
 	readBack(t, c, values)
+	wantPrinted(t, c.Node(1), "explain --since 1h -o json", "REPLICA_REPAIRED")
 }
 
 // produceLarge fills several segments, and returns what it wrote by offset.

@@ -332,6 +332,9 @@ func TestMiddleSegmentRemovedWhileStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	victim.Start()
+	wantPrinted(t, victim, "explain -o json", "the ISR would be below its minimum without this replica")
+	cluster.WaitISR(t, c.Bootstrap(), "orders", 2, accountingPatience) // so writes continue
+	wantPrinted(t, victim, "topics alter orders --config min.insync.replicas=1 --yes", "Updated")
 	wait.Until(t, accountingPatience, "the segment is refetched", func() bool {
 		_, err := os.Stat(segment)
 		return err == nil

@@ -63,6 +63,7 @@ func serveBrokerHeartbeat(ctx context.Context, s api.Submitter, c *api.Call) (km
 		if tag == wire.TagLogReports {
 			beat.Logs, _ = recovery.Decode(field) // an unknown format must not cost the broker its session
 			out.UnknownTags.Set(tag, nil)
+			out.UnknownTags.Set(wire.TagStartGaps, nil)
 		}
 	})
 	resp, err := api.Submit[controller.BrokerHeartbeatResponse](ctx, s, &beat)

@@ -15,7 +15,7 @@ var (
 		explain.CodeDiskFilling, explain.CodeMirrorPaused}
 	// past report an event at Finding.Since, for long after it.
 	past = []explain.Code{explain.CodeUncleanElection, explain.CodeRecordsLost, explain.CodePartitionRecreated,
-		explain.CodeOlderDirectories, explain.CodePartialCommit, explain.CodeSuddenRetention}
+		explain.CodeOlderDirectories, explain.CodePartialCommit, explain.CodeSuddenRetention, explain.CodeReplicaRepaired}
 	// consequences follow from another fault, or from its repair.
 	consequences = []explain.Code{explain.CodeCatchingUp, explain.CodeBrokerStarting, explain.CodeBrokerStopping,
 		explain.CodeBrokerProbation, explain.CodeBrokerFenced, explain.CodeNodeNotReady, explain.CodeReplicasBehind,
@@ -28,6 +28,8 @@ var (
 func isProblem(f *explain.Finding) bool {
 	switch {
 	case f.AffectsClients || f.Severity == explain.Critical || len(f.Harm) > 0 || isPause(f):
+		return true
+	case f.Code == explain.CodeReplicaRepaired: // a short repair ends between two evaluations
 		return true
 	case f.Code == explain.CodeMoving:
 		return f.Never

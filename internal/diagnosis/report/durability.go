@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
+	"tidemark/internal/recovery"
 )
 
 // Offsets is the range [From, To).
@@ -35,3 +36,18 @@ type CorruptReplica struct {
 	Partition int32  `json:"partition"`
 	Offsets
 }
+
+// Repair is a replica whose repair is waiting or running, or has finished within RepairWindow.
+type Repair struct {
+	Topic     string         `json:"topic"`
+	Partition int32          `json:"partition"`
+	State     recovery.State `json:"state,omitempty"` // empty once it has finished
+	LogEnd    model.Offset   `json:"logEnd"`
+	// Offsets is the defect for which the log was last truncated.
+	Offsets
+	Finished time.Time `json:"finished,omitzero"`
+	Restored bool      `json:"restored,omitempty"` // some records came from the replica's own segments
+}
+
+// RepairWindow is how long a finished repair is reported.
+const RepairWindow = 10 * time.Minute

@@ -110,6 +110,7 @@ type Node struct {
 	FullMetadataDir  *Dir              `json:"fullMetadataDir,omitempty"` // unless it is in Dirs
 	FailedReplicas   []FailedReplica   `json:"failedReplicas,omitempty"`
 	CorruptReplicas  []CorruptReplica  `json:"corruptReplicas,omitempty"`
+	Repairs          []Repair          `json:"repairs,omitempty"`
 	Shortfalls       []Shortfall       `json:"shortfalls,omitempty"`
 	ConnectionLimits []ConnectionLimit `json:"crowded,omitempty"`
 	StateLimits      []StateLimit      `json:"stateLimits,omitempty"`
