@@ -27,7 +27,8 @@ func TestRandomClusters(t *testing.T) {
 	acked := 0
 	for _, seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
-			c := &clusterHistory{world: newWorld(t, seed), acked: map[model.TopicIDPartition]map[model.Offset]string{}}
+			c := &clusterHistory{world: newWorld(t, seed, variant{brokers: 3}),
+				acked: map[model.TopicIDPartition]map[model.Offset]string{}}
 			defer c.close()
 			for range 200 {
 				c.step()
@@ -140,8 +141,8 @@ func (c *clusterHistory) full() bool {
 }
 
 // leader finds a broker that believes to lead.
-func (c *clusterHistory) leader(tp model.TopicPartition) (*life, *partition.Partition, model.LeaderEpoch) {
-	for _, m := range c.machines { // in any order: there may be two
+func (w *world) leader(tp model.TopicPartition) (*life, *partition.Partition, model.LeaderEpoch) {
+	for _, m := range w.machines { // in any order: there may be two
 		if m.life == nil {
 			continue
 		}
@@ -237,10 +238,10 @@ func (c *clusterHistory) heal() string {
 	return "not in sync after ten minutes: " + strings.Join(out, "\n")
 }
 
-func (c *clusterHistory) close() {
-	for _, m := range c.machines {
+func (w *world) close() {
+	for _, m := range w.machines {
 		if m.life != nil {
-			c.kill(m, 100)
+			w.kill(m, 100)
 		}
 	}
 }

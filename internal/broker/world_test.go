@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
+	"tidemark/internal/recovery"
 	"tidemark/internal/vfs"
 )
 
@@ -32,6 +33,17 @@ type world struct {
 	log      [][]metadata.Record // all that was committed
 	machines map[model.BrokerID]*machine
 	calm     bool // nothing gets lost any more
+	variant
+}
+
+// variant is what differs between the random tests.
+type variant struct {
+	brokers   model.BrokerID
+	configure func(*Config) // may be nil
+	// reports makes the heartbeats include defects, file checks and log reports.
+	reports bool
+	// committed is called with mu held; may be nil.
+	committed func(before, after *metadata.Image)
 }
 
 // machine is a computer with a disk, on which a broker runs or not.
@@ -56,7 +68,7 @@ type life struct {
 	over     sync.WaitGroup
 }
 
-func newWorld(t *testing.T, seed uint64) *world {
+func newWorld(t *testing.T, seed uint64, v variant) *world {
 	cfg := controller.DefaultConfig()
 	if seed%2 == 0 {
 		cfg.Features[metadata.ELRVersionFeature] = 1
@@ -64,10 +76,10 @@ func newWorld(t *testing.T, seed uint64) *world {
 	cfg.ClusterID, cfg.NoOpInterval, cfg.RebalanceInterval = "bubble", time.Hour, 30*time.Second
 	w := &world{
 		t: t, begun: time.Now(), rnd: rand.New(rand.NewPCG(seed, 0)), core: controller.New(cfg), img: metadata.Empty(),
-		machines: map[model.BrokerID]*machine{},
+		machines: map[model.BrokerID]*machine{}, variant: v,
 	}
 	w.commit(w.core.Activate(w.img, 1, w.env()))
-	for id := model.BrokerID(1); id <= 3; id++ {
+	for id := model.BrokerID(1); id <= v.brokers; id++ {
 		m := &machine{id: id, fs: vfs.NewMem()}
 		w.machines[id] = m
 		w.boot(m)
@@ -101,7 +113,11 @@ func (w *world) commit(recs []metadata.Record) {
 	if len(recs) == 0 {
 		return
 	}
+	before := w.img
 	w.img = replayed(w.t, w.img, recs)
+	if w.committed != nil {
+		w.committed(before, w.img)
+	}
 	w.log = append(w.log, recs)
 	w.core.Replayed(w.img)
 }
@@ -167,13 +183,20 @@ func (w *world) boot(m *machine) {
 		}
 		c.Self, c.Fetchers, c.Epoch, c.Alter, c.Assign = m.id, l.fetchers, epoch, l, l
 		c.Disks.RestartBytes = 4 << 10
+		if w.configure != nil {
+			w.configure(c)
+		}
 	})
 	w.mu.Lock()
 	incarnation := w.newID()
 	w.mu.Unlock()
+	features := controller.SupportedFeatures()
+	if w.reports {
+		features[recovery.Feature] = metadata.VersionRange{Min: 1, Max: 1}
+	}
 	for {
 		resp := w.ask(&controller.RegisterBroker{
-			Broker: m.id, ClusterID: "bubble", Incarnation: incarnation, Features: controller.SupportedFeatures(),
+			Broker: m.id, ClusterID: "bubble", Incarnation: incarnation, Features: features,
 			Endpoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: fmt.Sprintf("h%d", m.id), Port: 9092}},
 			Dirs:      dirs, PreviousEpoch: l.n.PreviousEpoch(),
 		}).(*controller.RegisterBrokerResponse)
@@ -222,9 +245,14 @@ func (l *life) observe(heard int) {
 func (l *life) beat() {
 	for !l.dead.Load() {
 		if l.travel() == nil {
-			resp := l.w.ask(&controller.BrokerHeartbeat{
+			req := &controller.BrokerHeartbeat{
 				Broker: l.id, Epoch: model.BrokerEpoch(l.epoch.Load()), MetadataOffset: l.n.Image().Offset, WantShutdown: l.leave.Load(),
-			}).(*controller.BrokerHeartbeatResponse)
+			}
+			if l.w.reports {
+				req.Logs, _ = l.n.NextLogReports()
+				req.FileChecks, req.StartGaps = l.n.FileChecks(), l.n.StartGaps()
+			}
+			resp := l.w.ask(req).(*controller.BrokerHeartbeatResponse)
 			if resp.ShouldShutdown {
 				close(l.may)
 				return
