@@ -1107,6 +1107,12 @@ components:
           type:
             - array
             - "null"
+        otherChanges:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         replicationLinks:
           items:
             $ref: '#/components/schemas/explain.ReplicationLink'
@@ -1154,6 +1160,20 @@ components:
         size:
           type: integer
         topic:
+          type: string
+      type: object
+    explain.Baseline:
+      properties:
+        after:
+          type: integer
+        before:
+          type: integer
+        broker:
+          type: integer
+        resource:
+          type: string
+        since:
+          format: date-time
           type: string
       type: object
     explain.Behind:
@@ -1566,6 +1586,12 @@ components:
           type: string
         affectsClients:
           type: boolean
+        baselines:
+          items:
+            $ref: '#/components/schemas/explain.Baseline'
+          type:
+            - array
+            - "null"
         cause:
           anyOf:
             - $ref: '#/components/schemas/explain.FindingCause'
@@ -1594,6 +1620,8 @@ components:
         incident:
           type: string
         never:
+          type: boolean
+        planned:
           type: boolean
         risk:
           type: boolean
@@ -4669,6 +4697,12 @@ components:
             type: string
           type:
             - object
+            - "null"
+        otherChanges:
+          items:
+            type: string
+          type:
+            - array
             - "null"
         replicationLinks:
           items:

@@ -49,6 +49,7 @@ func (s WithoutConfigValues) View(q status.ViewQuery) status.View {
 		f.HideConfigValues()
 	})
 	v.Diagnosis.Symptoms = edited(v.Diagnosis.Symptoms, hideMessage)
+	v.Diagnosis.OtherChanges = nil
 	return v
 }
 

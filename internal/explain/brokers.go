@@ -65,6 +65,8 @@ func checkBrokers(q *inquiry) {
 		f.Culprit = brokerCulprit(id)
 		if f.Code == CodeBrokerDown {
 			q.addExitCause(id, &f)
+		} else if f.Code == CodeBrokerStarting || f.Code == CodeBrokerPaused {
+			q.addPeerRejection(id, &f)
 		}
 		q.addFencingReason(id, &f)
 		if e, ok := q.fencing(id); ok {

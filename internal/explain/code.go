@@ -40,6 +40,7 @@ const (
 	CodeReplicasBehind         Code = "REPLICAS_BEHIND"
 	CodeNoLeader               Code = "NO_LEADER"
 	CodeMinISRUnreachable      Code = "MIN_ISR_UNREACHABLE"
+	CodeMinISRNoMargin         Code = "MIN_ISR_NO_MARGIN"
 	CodeControllerSlow         Code = "CONTROLLER_SLOW"
 	CodeFilesWait              Code = "FILES_WAIT"
 	CodeConnectionsFull        Code = "CONNECTIONS_FULL"

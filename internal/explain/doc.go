@@ -10,7 +10,8 @@
 //
 // Delays and growing backlogs are harm whether or not a rule explains them (checkLatency, checkBacklogs). The rules only
 // establish which resource is waited for. findCauses then decides among more demand, a setting and less capacity, and
-// nameSuspects lists the changes in scope. Prefer a measurement that feeds these steps to a new rule.
+// nameSuspects lists the changes on that path. Prefer a measurement that feeds these steps to a new rule.
+// An open incident passes its Baselines back in, so that an overload stays the cause while the load lasts.
 //
 // # Adding a finding
 //
@@ -29,5 +30,6 @@
 //  5. A symptom without a known cause is a finding. A risk never changes the health verdict.
 //  6. Rewording a message changes no diagnosis. Rules read facts, never text; wording_test.go enforces it.
 //  7. The headline is never "All is well" above a finding that reports affected clients (affected.go).
-//  8. Isolation is advised only for a broker that carries no more than before.
+//  8. Isolation is advised only for a broker that carries no more than before, or whose pauses its peers do not share.
+//  9. Harm is a departure from what the operator declared, or from what an application normally does.
 package explain

@@ -25,12 +25,15 @@ type draft struct {
 	AffectsClients bool
 	Cause          Cause // a rule sets the resource that is waited for, and findCauses the rest
 	SymptomOf      Code
+	Planned        bool
+	Baselines      []Baseline
 
 	harm           harm
 	joined         []draft          // findings that turned out to be its symptoms
 	limitedBrokers []model.BrokerID // the ends of the links that the culprit, a setting, holds back
 	stateKind      string           // of the report.StateLimit that it describes
 	waitsForNodes  []model.BrokerID // the brokers whose resource is waited for, unless they are the culprit
+	servedBy       []model.BrokerID // the brokers whose overload would account for a finding about a group
 	began          time.Time        // the onset of its harm, if that is known better than Since
 	held           bool             // leaders hold the fetches of waitsForNodes because of a setting
 	stillFlows     bool             // its links lose packets or probes, and yet deliver data
@@ -60,6 +63,7 @@ type harm struct {
 	symptoms          []clientSymptom
 	errors            []*report.Errors // that the finding itself is about
 	topics            []string         // that wait or lack replicas
+	leaders           []model.BrokerID // of the partitions that lack replicas
 	followersReported bool             // its leaders have named the cause, and the culprit's process works
 	cutOffHosts       []string         // of clients that cannot use a broker
 	writesWaitMs      float64          // the longest mean delay of acks=all writes
@@ -95,7 +99,7 @@ func (f *draft) failedAt(step report.Step, errno string) {
 }
 
 // rank orders findings by severity. Warnings that already affect partitions come before other warnings. Notes that affect
-// clients come before risks, and those before other notes.
+// clients or report maintenance come before risks, and those before other notes.
 func (f *draft) rank() int {
 	switch {
 	case f.Severity == Critical:
@@ -104,7 +108,7 @@ func (f *draft) rank() int {
 		return 1
 	case f.Severity == Warning:
 		return 2
-	case f.AffectsClients:
+	case f.AffectsClients || f.Planned:
 		return 3
 	case f.Risk:
 		return 4
@@ -113,7 +117,7 @@ func (f *draft) rank() int {
 }
 
 func (f *Finding) rank() int {
-	facts := draft{Severity: f.Severity, About: f.subject(), AffectsClients: f.AffectsClients, Risk: f.Risk}
+	facts := draft{Severity: f.Severity, About: f.subject(), AffectsClients: f.AffectsClients, Risk: f.Risk, Planned: f.Planned}
 	return facts.rank()
 }
 

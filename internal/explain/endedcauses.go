@@ -32,12 +32,44 @@ func (q *inquiry) addLastRefusal(id model.BrokerID, f *draft) {
 		}
 	}
 	if last == nil {
+		q.addPeerRejection(id, f)
 		return
 	}
 	f.Sentence += fmt.Sprintf("; when it last ran, its handshakes with %s failed (%s)", nodeList("node", witnesses), last.Error)
 	f.Evidence["refusal"], f.Failure.Step, f.Never = last.Error, last.Step, true
 	f.Advice = "Fix the cause of the failed handshakes first, then start the node. " +
 		handshakeAdvice(last.Step, handshakeCause(last.Cause, last.Error))
+}
+
+// addPeerRejection adds the reason for which other nodes close the connections of a broker that cannot join. It may never
+// open a listener, so probes do not see that.
+func (q *inquiry) addPeerRejection(id model.BrokerID, f *draft) {
+	window := float64(lingerSeconds)
+	if at, ok := q.Away[id]; ok {
+		window += q.At.Sub(at).Seconds()
+	}
+	rejected := q.takeErrors(func(e *report.Errors) bool {
+		handshake := e.Request == "" && (failureOf(e).step == report.StepTLS || failureOf(e).step == report.StepAuthenticate)
+		return handshake && e.Count >= sustainedActive && e.Ago+e.Seconds <= window && !timedOut(e) &&
+			q.isHostOf(e.Host, id) && q.isOnControllerListener(e)
+	})
+	if len(rejected) == 0 {
+		return
+	}
+	e := rejected[0]
+	f.Sentence += fmt.Sprintf("; controller %d rejects the connections from its host (%s)", e.Node, e.Message)
+	f.Failure.Step, f.Never = failureOf(e).step, true
+	f.Advice = "Fix the cause of the failed handshakes, then restart the node. " + handshakeAdvice(f.Failure.Step, causeOf(e))
+}
+
+func (q *inquiry) isHostOf(ip string, id model.BrokerID) bool {
+	return ip == q.host(id) ||
+		slices.ContainsFunc(q.allLinks, func(l report.Link) bool { return l.To == id && slices.Contains(l.Resolved, ip) })
+}
+
+func (q *inquiry) isOnControllerListener(e *report.Errors) bool {
+	_, ofBroker := q.Image.Endpoint(e.Node, e.Resource)
+	return !ofBroker
 }
 
 // responseDelay is how long after a failed remote read the client may get its error.

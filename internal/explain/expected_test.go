@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/diagnosis/replicastate"
 	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/placement"
 )
 
 // alerts reports whether an answer has a finding that fires an alert or opens an incident.
@@ -116,6 +118,38 @@ func TestSelfAssignedConsumerMissesAddedPartitions(t *testing.T) {
 		e.Others = []Change{{Kind: report.PartitionsAdded, Of: OfTopicNamed(topic), At: e.At.Add(-time.Minute)}}
 		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) != want || a.Findings[0].Risk == want {
 			t.Errorf("partitions were added to %s: %+v", topic, a.Findings)
+		}
+	}
+}
+
+func TestMaintenanceIsNoIncident(t *testing.T) {
+	down := func(more func(*Evidence)) func(*Evidence) {
+		return func(e *Evidence) {
+			e.link(anyNode, 3, "", func(l *report.Link) { l.Contact = report.Gone })
+			e.leaves(3, report.Gone)
+			more(e)
+		}
+	}
+	for name, c := range map[string]struct {
+		state   func(*Evidence)
+		planned bool
+	}{
+		"it is down":     {down(func(*Evidence) {}), true},
+		"it is stopping": {func(e *Evidence) { e.Image.Brokers[3].InControlledShutdown = true }, true},
+		"it catches up":  {func(e *Evidence) { e.copiesTo(3, 900, 10, replicastate.CauseBacklog) }, true},
+		"on a full link": {func(e *Evidence) { e.copiesTo(3, 900, 10, replicastate.CauseNetwork, replicastate.CauseLogLost) }, true},
+		"it never does":  {func(e *Evidence) { e.copiesTo(3, 10, 900, replicastate.CauseBacklog) }, false},
+		"it overruns":    {down(func(e *Evidence) { e.Away[3] = e.At.Add(-maintenanceMax) }), false},
+		"writes fail":    {down(func(e *Evidence) { e.set("t", "min.insync.replicas", "3") }), false},
+		"it has crashed": {down(func(e *Evidence) { e.Nodes[1].Exits = []report.Exit{{Node: 3, Epoch: 7, At: e.At}} }), false},
+	} {
+		e := observedCluster()
+		e.Image.Configs[placement.Resource] = map[string]string{placement.MaintenanceKey(3): "true"}
+		e.Changes = []Change{{At: e.At.Add(-2 * time.Minute), Of: OfAllBrokers, Setting: placement.MaintenanceKey(3)}}
+		c.state(e)
+		a := Explain(e, Scope{})
+		if alerts(a) == c.planned || a.Findings[0].Planned != c.planned || a.Healthy || !strings.Contains(a.Sentence, "maintenance") {
+			t.Errorf("%s: %s\n%s", name, a.Sentence, lines(a.Findings))
 		}
 	}
 }

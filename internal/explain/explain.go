@@ -73,6 +73,9 @@ func Explain(e *Evidence, s Scope) Answer {
 		Bootstrap: q.bootstrapAddress()}
 	a.ReplicationLinks, a.Advertised, a.ClusterID = q.replicationLinks(), q.advertised(), e.ClusterID
 	a.Sentence, a.Healthy = q.verdict(a.Findings)
+	if !a.Healthy && !e.HideConfigValues {
+		a.OtherChanges = q.otherChanges()
+	}
 	if e.HideConfigValues {
 		for i := range a.Findings {
 			a.Findings[i].HideConfigValues()
@@ -137,7 +140,7 @@ var joinFindings = []func(*inquiry){checkClientRates, dropScheduledJobs, joinNet
 
 // joinCauses decides why requests wait, and adds the failed step, the system error and the preceding changes to any finding.
 var joinCauses = []func(*inquiry){findCauses, dropMerged, joinSideEffects, offerIsolation,
-	addFileErrors, addProbeFailures, addBoundAddresses, addDiskUsage, joinOfflineRacks, nameSuspects}
+	addFileErrors, addProbeFailures, addBoundAddresses, addDiskUsage, markMaintenance, joinOfflineRacks, nameSuspects}
 
 // inquiry holds the state of one Explain call.
 type inquiry struct {
@@ -158,7 +161,8 @@ type inquiry struct {
 	slow         *health.Verdict         // nil if no broker stands out
 	clientErrors []*report.Errors        // that no finding has taken yet
 	observed     []report.Errors         // Answer.Symptoms
-	changes      []Change                // of all kinds; see suspectsOf
+	changes      []Change                // see operatorChanges
+	suspected    []string                // the descriptions of those that a finding names
 }
 
 // symptom is a replica that isn't in sync, or a partition without a leader.
@@ -344,6 +348,7 @@ func (q *inquiry) add(f draft, of []*symptom) {
 	}
 	topics := map[string]bool{}
 	for _, s := range of {
+		f.harm.leaders = addOnce(f.harm.leaders, s.p.Leader)
 		if !topics[s.p.TP.Topic] {
 			topics[s.p.TP.Topic], f.harm.topics = true, append(f.harm.topics, s.p.TP.Topic)
 		}

@@ -30,9 +30,13 @@ type Finding struct {
 	// note, where the cluster behaves as configured.
 	AffectsClients bool `json:"affectsClients,omitempty"`
 
+	// Planned marks a note about a node in maintenance mode. It is no harm, but the cluster is not healthy until it ends.
+	Planned bool `json:"planned,omitempty"`
 	// Harm lists the outcomes that the finding explains. A risk has none.
 	Harm  []Harm `json:"harm,omitempty"`
 	Cause *Cause `json:"cause,omitempty"`
+	// Baselines are those of the brokers in an OVERLOAD.
+	Baselines []Baseline `json:"baselines,omitempty"`
 	// SymptomOf is the code of the finding that has the cause and the remedy, if that is another one.
 	SymptomOf Code `json:"symptomOf,omitempty"`
 
@@ -104,6 +108,8 @@ type Answer struct {
 	Healthy  bool      `json:"healthy"`
 	Findings []Finding `json:"findings"`
 	Unknown  []string  `json:"unknown,omitempty"` // information that was unavailable
+	// OtherChanges are the recent changes that no finding suspects, newest first. A healthy answer has none.
+	OtherChanges []string `json:"otherChanges,omitempty"`
 	// Copying is the catch-up progress of followers outside the ISR.
 	Copying []Copying `json:"copying,omitempty"`
 	// Faults holds Contact.Fault for each node that does not respond normally.

@@ -47,12 +47,12 @@ func checkRebalances(q *inquiry) {
 			leftAgain := r.Departures >= returnsMin && r.Returns >= returnsMin-1
 			repeated := r.Returns >= returnsMin || leftAgain || r.Rejoins >= rejoinsMin
 			if repeated && r.Ago <= quiet {
-				q.addGroupFinding(rebalancingFinding(r, n.Stalled))
+				q.addGroupFinding(rebalancingFinding(r, n.Stalled), n.ID)
 			}
 		}
 		for _, b := range n.Blocked {
 			if b.Seconds >= blockedSeconds {
-				q.addGroupFinding(blockedFinding(b))
+				q.addGroupFinding(blockedFinding(b), n.ID)
 			}
 		}
 	}
@@ -100,7 +100,8 @@ func rebalancingFinding(r report.Rebalancing, stalled []report.StalledGroup) dra
 }
 
 // addGroupFinding adds the first finding of a group, together with the group's errors.
-func (q *inquiry) addGroupFinding(f draft) {
+func (q *inquiry) addGroupFinding(f draft, servedBy ...model.BrokerID) {
+	f.servedBy = servedBy
 	if i := slices.IndexFunc(q.findings, func(o draft) bool { return o.Culprit.is(f.Culprit) }); i >= 0 {
 		memberStalled := f.Code == CodeGroupStalled && len(f.About.Hosts) > 0
 		if old := &q.findings[i]; old.Severity == Note && memberStalled {
@@ -153,7 +154,7 @@ func checkStalledGroups(q *inquiry) {
 				f.Sentence = fmt.Sprintf("Group %s may have stopped making progress: %s", g.Group, position)
 			}
 			q.addBypassedLeader(&f)
-			q.addGroupFinding(f)
+			q.addGroupFinding(f, n.ID)
 		}
 	}
 }

@@ -93,3 +93,7 @@ func isFormOf(name, setting string) bool {
 
 // isFromMirror recognizes a mirror's default client ID.
 func isFromMirror(m report.Missed) bool { return strings.HasPrefix(m.ClientID, "tidemark-mirror-") }
+
+func hasAnyPart(config string, parts []string) bool {
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(config, part) })
+}

@@ -20,7 +20,7 @@ func joinOfflineRacks(q *inquiry) {
 	var parts []*draft
 	first := 0
 	for i := range q.findings {
-		if f := &q.findings[i]; q.followsFrom(f, nodes) {
+		if f := &q.findings[i]; !f.Planned && q.followsFrom(f, nodes) {
 			if parts = append(parts, f); len(parts) == 1 {
 				first = i
 			}

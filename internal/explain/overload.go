@@ -18,14 +18,22 @@ type overload struct {
 	broker     model.BrokerID
 	resource   Resource
 	throughput health.Throughput
-	onset      int // seconds ago
+	onset      int      // seconds ago
+	baseline   Baseline // zero if there is none
 }
+
+// baselinesMax keeps a finding small enough for an incident to store it.
+const baselinesMax = 12
 
 // overloadFinding names the largest contributor to the busiest of the overloaded brokers.
 func (q *inquiry) overloadFinding(all []overload) draft {
 	o := slices.MaxFunc(all, func(a, b overload) int { return cmp.Compare(a.throughput.Now, b.throughput.Now) })
 	var brokers []model.BrokerID
+	var baselines []Baseline
 	for _, one := range all {
+		if one.baseline.After > 0 && !slices.Contains(brokers, one.broker) && len(baselines) < baselinesMax {
+			baselines = append(baselines, one.baseline)
+		}
 		brokers = addOnce(brokers, one.broker)
 	}
 	slices.Sort(brokers)
@@ -36,12 +44,15 @@ func (q *inquiry) overloadFinding(all []overload) draft {
 		Evidence: map[string]any{"bytesPerSecond": int64(t.Now), "bytesPerSecondBefore": int64(t.Before), "waitsFor": o.resource,
 			"nodes": brokers},
 		Advice: "Reduce the load, or add brokers and rebalance.", began: q.secondsAgo(o.onset),
-		waitsForNodes: brokers}
+		waitsForNodes: brokers, Baselines: baselines}
 	if len(brokers) > 1 {
 		f.Sentence = fmt.Sprintf("B%s are overloaded: broker %d carries %s, %s", nodeList("roker", brokers), o.broker,
 			perSecond(t.Now), comparison(t))
 	}
 	if flow, found := largestFlow(q.Nodes[o.broker].Load.Flows, o.onset); found {
+		if flow.Kind == report.Copied && q.outrunsReplication(flow.Topic) {
+			flow.Kind = report.Produced
+		}
 		q.nameContributor(&f, o, flow)
 	}
 	if t.Peers >= o.throughput.Now {
@@ -56,7 +67,7 @@ func comparison(t health.Throughput) string {
 	if !t.BeforeKnown {
 		return "against " + perSecond(t.Peers) + " on the next busiest broker"
 	}
-	return "up from " + perSecond(min(t.Before, cmp.Or(t.Earlier, t.Before)))
+	return "up from " + perSecond(usualRate(t))
 }
 
 // roseSeconds is how long before the onset a flow may have risen to be its cause.

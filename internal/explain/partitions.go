@@ -37,12 +37,16 @@ func Candidates(e *Evidence, p *Placed) string {
 }
 
 // checkMinISR reports topics whose min.insync.replicas exceeds the replication factor. The effective minimum
-// is then the replication factor, so acks=all needs every replica.
+// is then the replication factor, so acks=all needs every replica. So it does if they are equal.
 func checkMinISR(q *inquiry) {
 	seen := map[string]bool{}
+	var equal []string
 	for i := range q.partitions {
 		p := &q.partitions[i]
 		set := q.MinISR(p.TP.Topic)
+		if set > 1 && set == len(p.Replicas) && !p.UnderMinISR && (len(equal) == 0 || equal[len(equal)-1] != p.TP.Topic) {
+			equal = append(equal, p.TP.Topic)
+		}
 		if seen[p.TP.Topic] || set <= len(p.Replicas) {
 			continue
 		}
@@ -56,6 +60,19 @@ func checkMinISR(q *inquiry) {
 				legible.ShellWord(p.TP.Topic), len(p.Replicas)),
 		}, nil)
 	}
+	q.addMinISRRisk(equal)
+}
+
+func (q *inquiry) addMinISRRisk(topics []string) {
+	if len(topics) == 0 {
+		return
+	}
+	q.addRisk(draft{Code: CodeMinISRNoMargin, Culprit: named(OfTopic, topics[0]), Never: true,
+		Sentence: fmt.Sprintf("%s min.insync.replicas equal to the replication factor, so one offline replica blocks acks=all writes: %s",
+			count(len(topics), "topic has", "topics have"), wordList(topics)),
+		Evidence: map[string]any{"topics": len(topics)},
+		Advice: "Raise the replication factor with tidemark topics alter. " +
+			"A lower min.insync.replicas also helps, but reduces durability."})
 }
 
 // since is when the first of the symptoms began, nil if that isn't known.

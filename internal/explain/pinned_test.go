@@ -62,6 +62,7 @@ func checkPinned(t *testing.T, a Answer) {
 	findings := slices.Clone(a.Findings)
 	for i := range findings {
 		findings[i].About, findings[i].Harm, findings[i].Cause = nil, nil, nil // the checksums are of the fields that 0.4 has
+		findings[i].Baselines = nil
 	}
 	text, err := json.Marshal([]any{a.Sentence, a.Healthy, findings, a.Unknown})
 	if err != nil {

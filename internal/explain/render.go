@@ -29,7 +29,8 @@ func (f *draft) render() Finding {
 	return Finding{Code: f.Code, Severity: f.Severity, Culprit: Culprit{f.Culprit.Kind, f.Culprit.renderID()}, About: &about,
 		Sentence: f.renderSentence() + ".", Evidence: f.renderEvidence(), Advice: f.Advice, Command: f.Command,
 		Since: f.Since, SinceBefore: f.SinceBefore, ETASeconds: f.ETASeconds, Never: f.Never,
-		Risk: f.Risk, AffectsClients: f.AffectsClients, Harm: f.renderHarm(), Cause: f.renderCause(), SymptomOf: f.SymptomOf}
+		Risk: f.Risk, AffectsClients: f.AffectsClients, Harm: f.renderHarm(), Cause: f.renderCause(), SymptomOf: f.SymptomOf,
+		Planned: f.Planned, Baselines: f.Baselines}
 }
 
 func (f *draft) renderCause() *Cause {
@@ -213,7 +214,7 @@ func withDetail(evidence map[string]any, key, text string) map[string]any {
 
 // headlineOf returns the sentence of the first finding that rules out "All is well".
 func headlineOf(sorted []Finding) (sentence string, found bool) {
-	if i := slices.IndexFunc(sorted, func(f Finding) bool { return f.Severity != Note || f.AffectsClients }); i >= 0 {
+	if i := slices.IndexFunc(sorted, func(f Finding) bool { return f.Planned || f.Severity != Note || f.AffectsClients }); i >= 0 {
 		return sorted[i].Sentence, true
 	}
 	return "", false

@@ -41,7 +41,7 @@ func TestSettingsThatAreNotInEffect(t *testing.T) {
 		{"retention on the controller", set("", "log.retention.ms=9", ""), of("log.retention.ms"), "the brokers' configuration"},
 		{"a dynamic value applies", set("", "log.retention.ms=9", "log.retention.ms=9"), "", ""},
 		{"after the first start", set(two, two, "min.insync.replicas=1"), of("min.insync.replicas"), "config set --cluster " + two},
-		{"raised dynamically", set("min.insync.replicas=1", "", two), "", ""},
+		{"raised dynamically", set("min.insync.replicas=1", "", two), "MIN_ISR_NO_MARGIN topic __consumer_offsets note", ""},
 		{"on the brokers without ELR", set(two, "", ""), "", ""},
 		{"on the controller without ELR", set("", two, ""), of("min.insync.replicas"), "the brokers' configuration"},
 		{"only dynamic", set("min.insync.racks=2", "", ""), of("min.insync.racks"), "config set --cluster min.insync.racks=2"},

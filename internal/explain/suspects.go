@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -28,12 +29,14 @@ const (
 // DefaultEntity stands for the default user, client ID or IP address of a quota.
 const DefaultEntity = "<default>"
 
-// nameSuspects adds to each finding the changes in its scope that preceded its onset. Except for outages
-// and removed segments (canFollow), no rule says which change can cause which fault.
+// nameSuspects adds to each finding the changes in its scope that preceded its onset, and can act on the path that suffers.
 func nameSuspects(q *inquiry) {
 	for i := range q.findings {
 		f := &q.findings[i]
 		suspects := q.suspectsOf(f)
+		for _, c := range suspects[:min(len(suspects), suspectsMax)] {
+			q.suspected = addOnce(q.suspected, c.describe())
+		}
 		if f.suspected || len(suspects) == 0 {
 			continue
 		}
@@ -51,14 +54,39 @@ func nameSuspects(q *inquiry) {
 	}
 }
 
+// operatorChanges lists the changes of all kinds, except those of the configs in which Tidemark keeps its own state.
+func (q *inquiry) operatorChanges() []Change {
+	if q.changes == nil {
+		q.changes = slices.DeleteFunc(slices.Concat([]Change{}, q.Changes, q.Others, q.ownChanges()), func(c Change) bool {
+			_, ofBrokers := feature.LookupState(metadata.BrokerResource, c.Setting)
+			_, ofTopic := feature.LookupState(metadata.TopicResource, c.Setting)
+			return c.Kind == "" && (ofBrokers || ofTopic)
+		})
+	}
+	return q.changes
+}
+
+// otherChanges returns Answer.OtherChanges. It names no principal, because nothing connects these changes to a fault.
+func (q *inquiry) otherChanges() (out []string) {
+	changes := slices.DeleteFunc(slices.Clone(q.operatorChanges()), func(c Change) bool {
+		return q.At.Sub(c.At) > suspectWindow || c.Kind == ACLChanged || slices.Contains(q.suspected, c.describe())
+	})
+	slices.SortStableFunc(changes, func(a, b Change) int { return b.At.Compare(a.At) })
+	for _, c := range changes {
+		out = addOnce(out, c.describe())
+	}
+	if len(out) > listedMax {
+		out = append(out[:listedMax], fmt.Sprintf("%d more, which tidemark events lists", len(out)-listedMax))
+	}
+	return out
+}
+
 // configChanged is the kind of a dynamic config in the evidence.
 const configChanged report.ChangeKind = "config"
 
 // suspectsOf lists the changes in a finding's scope, the likeliest first.
 func (q *inquiry) suspectsOf(f *draft) []Change {
-	if q.changes == nil {
-		q.changes = slices.Concat([]Change{}, q.Changes, q.Others, q.ownChanges())
-	}
+
 	onset, scope := q.onsetTime(f), scopeOf(f)
 	for _, n := range q.Nodes {
 		for _, u := range n.ScramUsers {
@@ -71,10 +99,9 @@ func (q *inquiry) suspectsOf(f *draft) []Change {
 		lag += onsetStep
 	}
 	var suspects []Change
-	for _, c := range q.changes {
+	for _, c := range q.operatorChanges() {
 		before := onset.Sub(c.At)
-		// A denial names its own ACL, and the brokers set the store's ID themselves.
-		if before < -lag || c.Kind == ACLChanged || c.Setting == metadata.StoreIDConfig {
+		if before < -lag || c.Kind == ACLChanged { // a denial names its own ACL
 			continue
 		}
 		if f.blames(c) || harms && before <= suspectWindow && scope.has(c) && f.canFollow(c) {
@@ -99,8 +126,12 @@ func (f *draft) canFollow(c Change) bool {
 	switch {
 	case f.Code == CodeSegmentsRemoved, f.Code == CodeRecordsDamaged, f.Code == CodeReplicaRepaired: // by another program or the hardware
 		return false
-	case !outage || c.Kind != "":
+	case c.Kind == report.Reconfigured && len(f.Culprit.Nodes) > 0 && f.Cause.Resource == "": // any setting can keep a node from working
 		return true
+	case c.Kind == report.FeatureChanged && (outage || f.Code == CodeRegistrationRejected || f.Code == CodeFeatureUnsupported):
+		return true
+	case !outage || c.Kind != "":
+		return c.actsOn()&f.suffersOn() != 0
 	case c.changed("min.insync.replicas"):
 		return f.harm.underMin > f.harm.underRacks
 	case c.changed(metadata.MinRacksConfig):

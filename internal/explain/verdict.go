@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -60,10 +61,12 @@ func (q *inquiry) activeBrokers() []model.BrokerID {
 }
 
 // reports lists the nodes' reports by ID.
-func (q *inquiry) reports() (out []*report.Node) {
-	for _, id := range slices.Sorted(maps.Keys(q.Nodes)) {
-		out = append(out, q.Nodes[id])
+func (q *inquiry) reports() []*report.Node {
+	out := make([]*report.Node, 0, len(q.Nodes))
+	for _, n := range q.Nodes {
+		out = append(out, n)
 	}
+	slices.SortFunc(out, func(a, b *report.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 

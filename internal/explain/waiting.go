@@ -26,7 +26,7 @@ func findCauses(q *inquiry) {
 	var all waiting
 	for i := range q.findings {
 		f := &q.findings[i]
-		if f.stillFlows && f.Cause == (Cause{}) && q.isOnFullLink(*f) {
+		if f.Cause == (Cause{}) && f.Severity != Note && q.isOnFullLink(*f) {
 			f.Cause.Resource = OnLink
 		}
 		switch {
@@ -43,7 +43,7 @@ func findCauses(q *inquiry) {
 			}
 		}
 	}
-	rest := q.takeOverloaded(all)
+	rest := q.takeRebuilds(q.takeOverloaded(all))
 	if alike := q.alike(rest); len(alike.findings) > 0 {
 		q.explainTogether(alike)
 	}
@@ -54,10 +54,13 @@ func findCauses(q *inquiry) {
 	}
 }
 
-// isOnFullLink reports whether an overload accounts for lost packets or probes. Otherwise they are a fault of the network.
+// isOnFullLink reports whether an overload accounts for lost packets or probes, or for a lagging follower.
 func (q *inquiry) isOnFullLink(f draft) bool {
 	f.Cause.Resource = OnLink
-	return q.onsetOf(f.waitedFor()) > 0 && len(q.overloadsBehind(&f, f.waitedFor())) > 0
+	if q.isUnexplainedLag(&f) {
+		return len(q.heldOverloads(&f)) > 0
+	}
+	return f.stillFlows && q.onsetOf(f.waitedFor()) > 0 && len(q.overloadsBehind(&f, f.waitedFor())) > 0
 }
 
 // waitedFor lists the brokers whose resource is waited for.
@@ -88,16 +91,19 @@ func (q *inquiry) takeOverloaded(all waiting) (rest []int) {
 // overloadsBehind compares the brokers that a finding waits for. It also compares a leader whose followers are all slow,
 // because its own link would make them look so.
 func (q *inquiry) overloadsBehind(f *draft, affected []model.BrokerID) (out []overload) {
-	delaysClients := f.Code.has(harmsClients) || f.harm.writesWaitMs > 0 || len(f.harm.symptoms) > 0
-	if f.ETASeconds != nil && !delaysClients { // a follower that catches up uses all that it can get
-		return nil
-	}
 	if f.held { // more load would only shorten the wait
 		return nil
 	}
 	resource, onset := f.Cause.Resource, q.onsetOf(f.waitedFor())
 	if change, _, found := q.changeOnPath(f); found && q.isLocated(f) && change.Of == OfBrokerID(f.Culprit.Nodes[0]) {
 		return nil // a second cause, which only this broker has
+	}
+	if held := q.heldOverloads(f); len(held) > 0 {
+		return held
+	}
+	delaysClients := f.Code.has(harmsClients) || f.harm.writesWaitMs > 0 || len(f.harm.symptoms) > 0
+	if f.ETASeconds != nil && !delaysClients { // a follower that catches up uses all that it can get
+		return nil
 	}
 	candidates := slices.Clone(f.waitedFor())
 	if resource == OnLink || resource == OnTimer {
@@ -114,7 +120,7 @@ func (q *inquiry) overloadsBehind(f *draft, affected []model.BrokerID) (out []ov
 		sameWrites, guessed := resource == OnDisk && t.Peers > 0, f.Code == CodeRequestsSlow
 		otherwiseExplained := !t.Proven() && (sameWrites || guessed || len(q.settingsOnPath(f)) > 0)
 		if measured && !q.isSlowerThanPeers(id) && t.Overloaded() && !otherwiseExplained {
-			out = append(out, overload{id, resource, t, onset})
+			out = append(out, q.newOverload(id, resource, t, onset))
 		}
 	}
 	return out
@@ -365,7 +371,7 @@ func (q *inquiry) addCommonCause(cause draft, symptoms []int) {
 }
 
 // joinSideEffects makes symptoms of the other faults that a node with a slow or full resource shows: its controller commits
-// slowly, and its link drops the clients' packets too.
+// slowly, its link drops the clients' packets too, and the groups that it serves miss heartbeats and commits.
 func joinSideEffects(q *inquiry) {
 	for i := range q.findings {
 		cause := &q.findings[i]
@@ -376,10 +382,13 @@ func joinSideEffects(q *inquiry) {
 		for k := range q.findings {
 			f := &q.findings[k]
 			dropped := f.Code == CodeClientNetwork && cause.Code == CodeOverload && cause.Cause.Resource == OnLink
-			if f.SymptomOf != "" || f.Code != CodeControllerSlow && !dropped || !containsAny(cause.waitedFor(), f.Culprit.Nodes) {
+			onNode := (f.Code == CodeControllerSlow || dropped) && containsAny(cause.waitedFor(), f.Culprit.Nodes)
+			ofGroup := cause.Code == CodeOverload && f.Severity != Note && containsAny(cause.waitedFor(), f.servedBy)
+			if f.SymptomOf != "" || !onNode && !ofGroup {
 				continue
 			}
 			f.SymptomOf, f.Advice, f.Command = cause.Code, symptomAdvice(cause.Code), ""
+			cause.AffectsClients = cause.AffectsClients || ofGroup
 			cause.About.Partitions = max(cause.About.Partitions, f.About.Partitions)
 			if f.Severity == Critical {
 				cause.Severity = Critical

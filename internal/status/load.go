@@ -34,8 +34,14 @@ func (c *Collector) recordLoad(img *metadata.Image, replicas []history.Replica, 
 		if !ok {
 			continue
 		}
-		// A leader sends each produced byte once to each in-sync follower. Any more goes to replicas that catch up.
-		copied := max(0, r.Served-r.BytesIn*float64(len(p.ISR)-1))
+		// A leader owes each produced byte once to each running follower, in sync or not. Any more is a backlog or a reassignment.
+		followers := -1
+		for _, id := range p.Replicas {
+			if slices.Contains(p.ISR, id) || img.IsActive(id) && !slices.Contains(p.Adding, id) {
+				followers++
+			}
+		}
+		copied := max(0, r.Served-r.BytesIn*float64(followers))
 		if !slices.Contains(p.ISR, c.o.Node) {
 			copied = r.Replicated
 		}

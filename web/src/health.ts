@@ -13,6 +13,7 @@ export function clusterHealth({ diagnosis }: View): Health {
   if (worst === "critical") return { tone: "bad", label: "Critical" };
   if (worst === "warning") return { tone: "warn", label: "Degraded" };
   if (diagnosis.findings[0]?.affectsClients) return { tone: "warn", label: "Clients affected" };
+  if (diagnosis.findings[0]?.planned) return { tone: "info", label: "Maintenance" };
   return diagnosis.healthy ? { tone: "ok", label: "Healthy" } : { tone: "unknown", label: "Unknown" };
 }
 

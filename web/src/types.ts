@@ -24,6 +24,8 @@ export interface Finding {
   etaSeconds?: number;
   never: boolean;
   affectsClients?: boolean;
+  planned?: boolean;
+  harm?: { sentence: string }[];
   /** The code of the finding that has the cause and the remedy. */
   symptomOf?: string;
 }
@@ -156,6 +158,7 @@ export interface View {
     healthy: boolean;
     findings: Finding[];
     unknown?: string[];
+    otherChanges?: string[];
     copying?: Copying[];
     links?: Link[];
     noticed: Record<string, string>;

@@ -27,3 +27,14 @@ func DisableEcho(f *os.File) func() {
 	_ = unix.IoctlSetTermios(int(f.Fd()), setTermios, &quiet)
 	return func() { _ = unix.IoctlSetTermios(int(f.Fd()), setTermios, was) }
 }
+
+// TerminalWidth returns the number of columns of a terminal, or 0 if v is none.
+func TerminalWidth(v any) int {
+	if !IsTerminal(v) {
+		return 0
+	}
+	if size, err := unix.IoctlGetWinsize(int(v.(*os.File).Fd()), unix.TIOCGWINSZ); err == nil && size.Col > 0 {
+		return int(size.Col)
+	}
+	return 80
+}

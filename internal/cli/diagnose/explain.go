@@ -31,7 +31,7 @@ type explainFlags struct {
 	client.StateFlags
 	topic, since      string
 	partition, broker int32
-	noDial            bool
+	noDial, details   bool
 }
 
 // NewExplain returns the explain command.
@@ -46,6 +46,9 @@ network link or config, the evidence and the next step. Client errors and slow
 requests are reported even if their cause is unknown. Any node can be queried.
 Apache Kafka brokers expose only replica placement; the rest is listed as
 unknown.
+
+On a terminal, each problem is summarized by its cause, harm and remedy. Use
+--details for the evidence, consequences and notes. Piped output is complete.
 
 The command also connects to the brokers' advertised addresses from this host,
 and reports the step at which a connection fails. With --bootstrap-server, it
@@ -74,6 +77,9 @@ restarts.`,
 				if f.Output == "json" {
 					return output.JSON(env.Out, a)
 				}
+				if width := f.summaryWidth(env); width > 0 {
+					return printSummary(env.Out, a, width, time.Now())
+				}
 				return printAnswer(env.Out, a, time.Now())
 			})
 		},
@@ -82,6 +88,7 @@ restarts.`,
 	c.Flags().StringVar(&f.topic, "topic", "", "show only this topic")
 	c.Flags().Int32Var(&f.partition, "partition", everyPartition, "show only this partition of the topic")
 	c.Flags().Int32Var(&f.broker, "broker", everyBroker, "show only problems that affect or are caused by this broker")
+	c.Flags().BoolVar(&f.details, "details", false, "on a terminal, show every finding with its evidence")
 	c.Flags().BoolVar(&f.noDial, "no-dial", false, "do not connect to the advertised addresses")
 	c.Flags().StringVar(&f.since, "since", "", "list the incidents since a duration ago such as 12h, a date, "+
 		"or a time such as 2026-11-22T06:21:21Z")
@@ -166,7 +173,7 @@ func (f *explainFlags) explainApacheKafka(ctx context.Context) (a explain.Answer
 func printAnswer(w io.Writer, a explain.Answer, now time.Time) error {
 	var b strings.Builder
 	if len(a.Findings) == 0 || a.Findings[0].Sentence != a.Sentence {
-		output.Printf(&b, "%s\n", a.Sentence)
+		fmt.Fprintln(&b, legible.Line(a.Sentence))
 	}
 	for _, f := range a.Findings {
 		if f.SymptomOf == explain.CodeRackOffline {
@@ -175,39 +182,45 @@ func printAnswer(w io.Writer, a explain.Answer, now time.Time) error {
 		if b.Len() > 0 {
 			fmt.Fprintln(&b)
 		}
-		output.Printf(&b, "%s\n", f.Sentence)
-		severity := string(f.Severity)
-		if f.Risk {
-			severity += " (risk)"
-		}
-		output.Printf(&b, "  %s, %s: %s %s", severity, f.Code, f.Culprit.Kind, f.Culprit.ID)
-		if f.Since != nil {
-			before := map[bool]string{true: "before "}[f.SinceBefore]
-			output.Printf(&b, ", since %s%s (%s)", before, f.Since.Local().Format(time.DateTime), now.Sub(*f.Since).Round(time.Second))
-		}
-		switch {
-		case f.Never:
-			fmt.Fprint(&b, ", will not resolve on its own")
-		case f.ETASeconds != nil:
-			output.Printf(&b, ", about %s left", explain.About(*f.ETASeconds))
-		}
-		fmt.Fprintln(&b)
-		if f.Advice != "" {
-			output.Printf(&b, "  %s\n", f.Advice)
-		}
-		if f.Command != "" {
-			output.Printf(&b, "  $ %s\n", f.Command)
-		}
-		if text := evidenceText(f.Evidence); text != "" {
-			output.Printf(&b, "  %s\n", text)
-		}
+		fmt.Fprintln(&b, legible.Line(f.Sentence))
+		printLine(&b, "  ", statusText(f, now))
+		printLine(&b, "  ", f.Advice)
+		printLine(&b, "  $ ", f.Command)
+		printLine(&b, "  ", evidenceText(f.Evidence))
 	}
 	printLinks(&b, a.ReplicationLinks)
 	for _, u := range a.Unknown {
-		output.Printf(&b, "\nUnknown: %s\n", u)
+		printLine(&b, "\nUnknown: ", u)
 	}
+	printLine(&b, "\nOther recent changes: ", strings.Join(a.OtherChanges, "; "))
 	_, err := io.WriteString(legible.NewWriter(w), b.String())
 	return err
+}
+
+// printLine prints nothing for an empty text. A text stays on one line, so that a client's name cannot forge a command.
+func printLine(w io.Writer, prefix, text string) {
+	if text != "" {
+		fmt.Fprintln(w, prefix+legible.Line(text))
+	}
+}
+
+func statusText(f explain.Finding, now time.Time) string {
+	text := string(f.Severity)
+	if f.Risk {
+		text += " (risk)"
+	}
+	text += fmt.Sprintf(", %s: %s %s", f.Code, f.Culprit.Kind, f.Culprit.ID)
+	if f.Since != nil {
+		before := map[bool]string{true: "before "}[f.SinceBefore]
+		text += fmt.Sprintf(", since %s%s (%s)", before, f.Since.Local().Format(time.DateTime), now.Sub(*f.Since).Round(time.Second))
+	}
+	switch {
+	case f.Never:
+		text += ", will not resolve on its own"
+	case f.ETASeconds != nil:
+		text += fmt.Sprintf(", about %s left", explain.About(*f.ETASeconds))
+	}
+	return text
 }
 
 func evidenceText(e map[string]any) string {

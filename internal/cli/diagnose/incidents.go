@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,7 +36,7 @@ func (f *explainFlags) showIncidents(ctx context.Context, env command.Env) error
 		if f.Output == "json" {
 			return output.JSON(env.Out, r)
 		}
-		return printIncidents(env.Out, r)
+		return printIncidents(env.Out, r, f.summaryWidth(env))
 	})
 }
 
@@ -57,31 +58,42 @@ func (f *explainFlags) incidents(ctx context.Context) (r incident.Report, err er
 	return r, err
 }
 
-func printIncidents(w io.Writer, r incident.Report) error {
+// printIncident prints a summary of that width, or everything if width is 0.
+func printIncident(w io.Writer, in incident.Incident, width int) {
+	f := in.Cause
+	f.Harm = slices.DeleteFunc(slices.Clone(in.Harm), func(h explain.Harm) bool {
+		return h.Sentence == f.Sentence || h.Kind == incident.OtherHarm
+	})
+	if in.End != nil { // the remedy for a problem that has ended could do harm
+		f.Advice, f.Command = "", ""
+	}
+	status := fmt.Sprintf("%s: %s %s", f.Code, f.Culprit.Kind, f.Culprit.ID)
+	if width > 0 {
+		fmt.Fprintln(w, strings.Join(summarize(f, "  Cause: ", status, width), "\n"))
+		fmt.Fprintf(w, "  Add --details to show: the evidence%s.\n", andCount(len(in.OtherFindings), "other finding"))
+		return
+	}
+	for _, h := range f.Harm {
+		printLine(w, "  Harm: ", h.Sentence)
+	}
+	const indent = "    "
+	printLine(w, "  Cause: ", f.Sentence)
+	printLine(w, indent, status)
+	printLine(w, indent, f.Advice)
+	printLine(w, indent+"$ ", f.Command)
+	printLine(w, indent, evidenceText(f.Evidence))
+	for _, other := range in.OtherFindings {
+		printLine(w, "  Also: ", other.Sentence)
+	}
+}
+
+func printIncidents(w io.Writer, r incident.Report, width int) error {
 	var b strings.Builder
 	local := func(t time.Time) string { return t.Local().Format(time.DateTime) }
 	output.Printf(&b, "Since %s: %s\n", local(r.Since), r.Sentence)
 	for _, in := range r.Incidents {
-		output.Printf(&b, "\nIncident %s, %s: %s\n", in.ID, in.Severity, in.Span(r.At, local))
-		for _, h := range in.Harm {
-			if h.Sentence != in.Cause.Sentence && h.Kind != incident.OtherHarm {
-				output.Printf(&b, "  Harm: %s\n", h.Sentence)
-			}
-		}
-		f := in.Cause
-		output.Printf(&b, "  Cause: %s\n    %s: %s %s\n", f.Sentence, f.Code, f.Culprit.Kind, f.Culprit.ID)
-		if f.Advice != "" && in.End == nil { // the remedy for a problem that has ended could do harm
-			output.Printf(&b, "    %s\n", f.Advice)
-		}
-		if f.Command != "" && in.End == nil {
-			output.Printf(&b, "    $ %s\n", f.Command)
-		}
-		if text := evidenceText(f.Evidence); text != "" {
-			output.Printf(&b, "    %s\n", text)
-		}
-		for _, other := range in.OtherFindings {
-			output.Printf(&b, "  Also: %s\n", other.Sentence)
-		}
+		fmt.Fprintf(&b, "\nIncident %s, %s: %s\n", in.ID, in.Severity, in.Span(r.At, local))
+		printIncident(&b, in, width)
 	}
 	if len(r.Unobserved)+len(r.Unknown) > 0 {
 		fmt.Fprintln(&b)

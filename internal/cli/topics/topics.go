@@ -59,6 +59,9 @@ func newTopicsCreate(env command.Env) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if n := minISR(r); n > 1 && n == int(r.ReplicationFactor) {
+					env.Warnf("min.insync.replicas=%d equals the replication factor, so one offline replica blocks acks=all writes", n)
+				}
 				if f.Output == "json" {
 					return output.JSON(env.Out, Row{Topic: r.Topic, Partitions: int(r.NumPartitions), Replicas: int(r.ReplicationFactor)})
 				}
@@ -93,15 +96,19 @@ func printExisting(ctx context.Context, env command.Env, admin *ops.Admin, forma
 	return output.JSON(env.Out, row)
 }
 
-// minISRWarning warns if min.insync.replicas, which may be an inherited default, exceeds the
-// replication factor.
-func minISRWarning(r kmsg.CreateTopicsResponseTopic) string {
-	n := 0
+// minISR returns the new topic's min.insync.replicas, which may be an inherited default, or 0.
+func minISR(r kmsg.CreateTopicsResponseTopic) (n int) {
 	for _, c := range r.Configs {
 		if c.Name == "min.insync.replicas" && c.Value != nil {
 			n, _ = strconv.Atoi(*c.Value)
 		}
 	}
+	return n
+}
+
+// minISRWarning warns if min.insync.replicas exceeds the replication factor.
+func minISRWarning(r kmsg.CreateTopicsResponseTopic) string {
+	n := minISR(r)
 	if n <= max(int(r.ReplicationFactor), 0) {
 		return ""
 	}

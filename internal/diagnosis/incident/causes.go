@@ -11,6 +11,8 @@ import (
 
 const (
 	causesMax = 6
+	// failedStartSightings exceeds what the probes around a stop can cause.
+	failedStartSightings = 3
 	// settleFor is how long a cause's finding follows the latest evaluation. Early ones lack the impact, and late ones
 	// show the recovery.
 	settleFor = 10 * time.Second
@@ -24,6 +26,8 @@ type Cause struct {
 	First     time.Time       `json:"first"`
 	Last      time.Time       `json:"last"`
 	Sightings int             `json:"sightings"`
+	// PartialSince is set if only partial evaluations have seen it. It is the start of their latest unbroken series.
+	PartialSince time.Time `json:"partialSince,omitzero"`
 }
 
 func (r *Record) causeOf(f *explain.Finding) *Cause { return r.causeByKey(keyOf(f)) }
@@ -43,8 +47,9 @@ func (r *Record) hasCode(code explain.Code) bool {
 	return r.anyCause(func(f *explain.Finding) bool { return f.Code == code })
 }
 
-// addCause counts a sighting at LastSeen, and reports whether the incident has gained a cause.
-func (r *Record) addCause(f *explain.Finding, secrets func() []mask.Secret) bool {
+// addCause counts a sighting at LastSeen, and reports whether the incident has gained a cause. previous is the time
+// of the evaluation before o.
+func (r *Record) addCause(f *explain.Finding, o *Observation, previous time.Time) bool {
 	if slices.Contains(restarts, f.Code) {
 		r.Flaps, r.Quiet = 0, 0
 	}
@@ -54,10 +59,23 @@ func (r *Record) addCause(f *explain.Finding, secrets func() []mask.Secret) bool
 		r.Causes = append(r.Causes, Cause{Key: keyOf(f), First: r.LastSeen})
 		c = &r.Causes[len(r.Causes)-1]
 	}
+	switch {
+	case !o.Partial:
+		c.PartialSince = time.Time{}
+	case isNew || !c.PartialSince.IsZero() && c.Last.Before(previous):
+		c.PartialSince = r.LastSeen
+	}
 	c.Sightings, c.Last = c.Sightings+1, r.LastSeen
 	worse := compareImpact(f, &c.Finding)
 	if isNew || isPast(f) && !isPause(f) || worse > 0 || worse == 0 && r.LastSeen.Sub(c.First) <= settleFor {
-		c.Finding, c.Secrets = stored(f, secrets())
+		c.Finding, c.Secrets = stored(f, o.Secrets())
+	} else if isDown(f) && f.Never && !c.Finding.Never { // the reason has become known
+		explained := *f
+		explained.Severity, explained.AffectsClients = c.Finding.Severity, c.Finding.AffectsClients
+		c.Finding, c.Secrets = stored(&explained, o.Secrets())
+	}
+	if len(f.Baselines) > 0 {
+		c.Finding.Baselines = f.Baselines
 	}
 	r.sortCauses()
 	return isNew && r.causeOf(f) != nil
@@ -91,10 +109,48 @@ func (r *Record) sortCauses() {
 	// What was blamed only after a broker had gone down cannot be the reason for that.
 	i := slices.IndexFunc(r.Causes, func(c Cause) bool { return isDown(&c.Finding) })
 	if i > 0 && r.Causes[0].First.After(r.Causes[i].First) {
-		down := r.Causes[i]
-		r.Causes = slices.Insert(slices.Delete(r.Causes, i, i+1), 0, down)
+		r.promote(i)
+	}
+	// But if it returned promptly and could not rejoin, the restart was not the problem.
+	if down := &r.Causes[0]; isDown(&down.Finding) && !down.Finding.Never {
+		r.promote(slices.IndexFunc(r.Causes, func(c Cause) bool {
+			lasted := c.Sightings >= failedStartSightings && (c.First.Sub(down.First) <= relatedWithin || c.Sightings > down.Sightings)
+			return lasted && isFailedStart(&c.Finding) && sharesCulprit(&c.Finding, &down.Finding)
+		}))
 	}
 	r.Causes = r.Causes[:min(len(r.Causes), causesMax)]
+}
+
+// promote makes a cause the best one. It ignores the index -1.
+func (r *Record) promote(i int) {
+	if i > 0 {
+		c := r.Causes[i]
+		r.Causes = slices.Insert(slices.Delete(r.Causes, i, i+1), 0, c)
+	}
+}
+
+// Baselines returns the latest baseline of each broker that has just been found overloaded, for explain.Evidence.
+func (h *History) Baselines(now time.Time) (out []explain.Baseline) {
+	var causes []Cause
+	for i := range h.Records {
+		r := &h.Records[i]
+		for _, c := range r.Causes {
+			// While the incident lasts, its baseline survives a restart, or a time without the broker's report.
+			ago := now.Sub(c.Last).Abs()
+			if len(c.Finding.Baselines) > 0 && (ago <= relatedWithin || ago <= reopenWithin && (r.End.IsZero() || r.EndUnobserved)) {
+				causes = append(causes, c)
+			}
+		}
+	}
+	slices.SortStableFunc(causes, func(a, b Cause) int { return b.Last.Compare(a.Last) })
+	for _, c := range causes {
+		for _, b := range c.Finding.Baselines {
+			if b.After > 0 && !slices.ContainsFunc(out, func(known explain.Baseline) bool { return known.Broker == b.Broker }) {
+				out = append(out, b)
+			}
+		}
+	}
+	return out
 }
 
 // recurringCause is the best cause of the last two episodes.

@@ -197,3 +197,22 @@ func TestFilesNameTheirCluster(t *testing.T) {
 		t.Errorf("%s", file)
 	}
 }
+
+// The observer is in rack c, so the majority's evaluations begin later than its own.
+func TestRackThatIsCutOffDoesNotBlameTheOthers(t *testing.T) {
+	const others, own = "RACK_OFFLINE rack:a+b critical", "RACK_OFFLINE rack:c"
+	var majority, cutOff History
+	play(&cutOff, 3, "0:")
+	play(&cutOff, 3, "partial 10: "+others, "partial 30: "+others, "partial 60: "+others, "62: CATCHING_UP broker:3", "64:")
+	if got := summary(reportAt(&cutOff, second(64))); got != "10-64 RACK_OFFLINE a+b" {
+		t.Errorf("a real outage of two racks: %s", got)
+	}
+	play(&majority, 1, "22: "+own, "58: "+own, "63:")
+	majority.Merge(cutOff.Clone())
+	cutOff.Merge(majority.Clone())
+	for _, h := range []*History{&majority, &cutOff} {
+		if got := summary(reportAt(h, second(64))); strings.Contains(got, "a+b") || !strings.Contains(got, "RACK_OFFLINE c") {
+			t.Error(got)
+		}
+	}
+}

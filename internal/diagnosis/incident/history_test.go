@@ -27,6 +27,11 @@ func finding(text string) explain.Finding {
 	}
 	for _, option := range words[2:] {
 		switch name, value, _ := strings.Cut(option, "="); name {
+		case "never":
+			f.Never = true
+		case "before":
+			n, _ := strconv.ParseInt(value, 10, 64)
+			f.Baselines = []explain.Baseline{{Broker: 1, Before: n, After: 3 * n}}
 		case "risk":
 			f.Risk = true
 		case "harm":
@@ -93,6 +98,7 @@ func reportAt(h *History, now time.Time) Report {
 func TestStories(t *testing.T) {
 	const down2, paused, wasPaused = "BROKER_DOWN broker:2", "BROKER_PAUSED broker:2", "BROKER_DEGRADED broker:2 note"
 	const disk2, disk3, group = "FOLLOWER_DISK_SLOW broker:2", "FOLLOWER_DISK_SLOW broker:3", "GROUP_STALLED group:a"
+	const refuses = "BROKER_REFUSES broker:2"
 	unexplained := "UNEXPLAINED_HARM cluster:unknown critical unknown harm=orders"
 	for name, tc := range map[string]struct {
 		steps []string
@@ -147,6 +153,9 @@ func TestStories(t *testing.T) {
 			"90: WRITES_WAIT broker:2 critical of=OVERLOAD, OVERLOAD topic:t"}, "10- OVERLOAD t"},
 		"the recovery is not the cause": {[]string{"10: " + down2, "12: CATCHING_UP broker:2", "14: CATCHING_UP broker:2", "16:"},
 			"10-16 BROKER_DOWN 2"},
+		"a bad certificate after a restart is the cause": {[]string{"10: " + down2 + " critical", "12: " + down2, "14: " + refuses,
+			"16: " + refuses + ", CERTIFICATE_EXPIRED broker:2", "18: " + refuses, "20: " + down2, "22:"}, "10-22 BROKER_REFUSES 2"},
+		"one failed handshake is not":     {[]string{"10: " + down2, "12: " + refuses, "14:"}, "10-14 BROKER_DOWN 2"},
 		"a slow restart is not the cause": {[]string{"10: " + down2, "12: " + disk2, "14: " + disk2, "16:"}, "10-16 BROKER_DOWN 2"},
 		"a broker that is slow after its return has another incident": {[]string{"10: " + down2,
 			"12: CATCHING_UP broker:2, " + paused, "14: " + paused}, "10-14 BROKER_DOWN 2; 12- BROKER_PAUSED 2"},
@@ -358,5 +367,26 @@ func TestPace(t *testing.T) {
 		if got := tc.pace.Next(tc.alert, tc.unchanged); got != tc.want {
 			t.Errorf("%+v: %v", tc, got)
 		}
+	}
+}
+
+func TestIncidentLearnsWhyABrokerIsDown(t *testing.T) {
+	var h History
+	now := play(&h, 1, "0:", "10: BROKER_DOWN broker:2 critical", "40: BROKER_DOWN broker:2 never")
+	if in := reportAt(&h, now).Incidents[0]; !in.Cause.Never || in.Severity != explain.Critical {
+		t.Errorf("%+v", in)
+	}
+}
+
+func TestIncidentHoldsItsBaselineUntilItEnds(t *testing.T) {
+	var h History
+	play(&h, 1, "0:", "10: OVERLOAD topic:t before=100")
+	h, _, _ = Decode(h.EncodeArchive(), h.EncodeCurrent())
+	if got := h.Baselines(second(100)); len(got) != 1 || got[0].Before != 100 {
+		t.Errorf("after a restart: %+v", got)
+	}
+	play(&h, 1, "100: OVERLOAD topic:t before=100", "110:")
+	if len(h.Baselines(second(120))) != 1 || len(h.Baselines(second(200))) != 0 {
+		t.Error("want the baseline only shortly after the end")
 	}
 }

@@ -156,6 +156,9 @@ func (m *matcher) accompanies(i int, f *explain.Finding) bool {
 		if f.SymptomOf == other.Code || other.SymptomOf == f.Code {
 			return true
 		}
+		if isFailedStart(f) && isFailedStart(other) && sharesCulprit(other, f) {
+			return true
+		}
 		if other.Code == f.Code {
 			many := len(m.assigned) >= crowded || len(r.Causes) == causesMax // it may have been one of the causes
 			alike := ofNodes(f) || f.Code == explain.CodeGroupFallsBehind    // groups that fall behind together have one cause

@@ -138,17 +138,26 @@ func (h *History) unite(own, other Record) Record {
 	for _, c := range rest.Causes {
 		if known := out.causeByKey(c.Key); known == nil {
 			out.Causes = append(out.Causes, c)
-		} else if c.Sightings > known.Sightings {
+		} else if c.supersedes(known) {
 			*known = c
 		}
 	}
 	out.Partial = own.Partial && other.Partial
+	h.dropRefuted(&out)
 	out.sortCauses()
 	if out.Closed != 0 && other.Closed == 0 {
 		out.Closed = h.Round + 1 // the other node has missed that, so Recent must repeat it
 	}
 	out.size = 0
 	return out
+}
+
+// supersedes prefers the copy that a complete evaluation has seen.
+func (c *Cause) supersedes(other *Cause) bool {
+	if c.PartialSince.IsZero() != other.PartialSince.IsZero() {
+		return c.PartialSince.IsZero()
+	}
+	return c.Sightings > other.Sightings
 }
 
 // finality orders what two nodes know about the time after the same sighting.

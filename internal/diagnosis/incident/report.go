@@ -75,12 +75,12 @@ type Query struct {
 func (h *History) Report(q Query) Report {
 	q.Since = earlier(q.Since, q.Now)
 	out := Report{Since: q.Since, At: q.Now, Incidents: []Incident{}, Unobserved: h.unobserved(q), Unknown: []string{}}
-	for _, r := range h.Records {
+	for r := range h.credible {
 		if !q.Watched {
 			r.end(q.Now, false)
 		}
 		ongoing := q.Watched && r.ongoing(q.Now)
-		if (ongoing || !r.End.Before(q.Since)) && !h.isRefuted(&r) {
+		if ongoing || !r.End.Before(q.Since) {
 			out.Incidents = append(out.Incidents, r.incident(ongoing, q.Mask))
 		}
 	}
@@ -91,11 +91,6 @@ func (h *History) Report(q Query) Report {
 	}
 	out.Summarize()
 	return out
-}
-
-// isRefuted reports whether an incident is only the view of a node that was cut off, while another one saw the whole cluster.
-func (h *History) isRefuted(r *Record) bool {
-	return r.Partial && slices.ContainsFunc(h.Observed, func(p Period) bool { return p.From.Before(r.Noticed) && p.To.After(r.LastSeen) })
 }
 
 func (r *Record) incident(ongoing bool, m *mask.Mask) Incident {
@@ -187,7 +182,7 @@ type Current struct {
 
 // Current returns the ongoing incidents, at most currentMax of them.
 func (h *History) Current(now time.Time) (out []Current) {
-	for _, r := range h.Records {
+	for r := range h.credible {
 		if r.ongoing(now) {
 			out = append(out, Current{r.ID, r.Severity, r.Causes[0].Finding.Code})
 		}
@@ -202,7 +197,7 @@ const stillValid = 10 * time.Second
 // Intermittent returns a finding for each ongoing incident that a diagnosis misses, because it fell between two episodes or
 // lacks a node's report.
 func (h *History) Intermittent(a *explain.Answer, now time.Time, m *mask.Mask) (out []explain.Finding) {
-	for _, r := range h.Records {
+	for r := range h.credible {
 		shown := slices.ContainsFunc(a.Findings, func(f explain.Finding) bool {
 			related := func(c *explain.Finding) bool { return c.Code == f.Code || sharesCulprit(c, &f) || sharesHarm(c, &f) }
 			return isProblem(&f) && !isPast(&f) && r.anyCause(related)

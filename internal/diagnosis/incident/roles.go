@@ -53,6 +53,13 @@ func waitsForNode(f *explain.Finding) bool {
 	return f.Code == explain.CodeBrokerPaused || f.Cause != nil && slices.Contains(resources, f.Cause.Resource)
 }
 
+// isFailedStart reports whether a node runs, but its certificates, credentials or address keep it from working.
+func isFailedStart(f *explain.Finding) bool {
+	return ofNodes(f) && slices.Contains([]explain.Code{explain.CodeBrokerRefuses, explain.CodeAuthenticationFailed,
+		explain.CodeCertificateExpired, explain.CodeNodeUnauthorized, explain.CodeRegistrationRejected, explain.CodeAdvertisedAddress,
+		explain.CodeClientRejected}, f.Code)
+}
+
 func isPast(f *explain.Finding) bool {
 	return isPause(f) || f.Since != nil && slices.Contains(past, f.Code)
 }

@@ -22,9 +22,9 @@ type FlowKind string
 
 // The kinds of flows.
 const (
-	Produced FlowKind = "produced" // for a topic, including their replication within the ISR
+	Produced FlowKind = "produced" // for a topic, including their replication
 	Consumed FlowKind = "consumed"
-	Copied   FlowKind = "copied" // to or from a replica outside the ISR
+	Copied   FlowKind = "copied" // a backlog that a leader sends, and all that a replica outside the ISR receives
 )
 
 // FlowSteps is the number of the newest steps that the rate of a Flow covers.

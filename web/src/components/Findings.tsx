@@ -7,8 +7,9 @@ import { Command } from "./ui";
 
 export const tones: Record<Finding["severity"], Tone> = { critical: "bad", warning: "warn", note: "info" };
 
-/** The finding that is shown instead of its symptoms. */
-const summary = "RACK_OFFLINE";
+/** The finding under which a symptom is folded. */
+const causeOf = (f: Finding, view: View) =>
+  view.diagnosis.findings.find((cause) => cause.code === f.symptomOf && !cause.symptomOf);
 
 function timing(f: Finding, view: View): string {
   const began = f.since ?? view.diagnosis.noticed[`${f.code} ${f.culprit.kind} ${f.culprit.id}`];
@@ -22,10 +23,12 @@ function timing(f: Finding, view: View): string {
 }
 
 function Details({ finding: f, view }: { finding: Finding; view: View }) {
-  const parts = f.code === summary ? view.diagnosis.findings.filter((part) => part.symptomOf === summary) : [];
+  const parts = view.diagnosis.findings.filter((part) => part.symptomOf && causeOf(part, view) === f);
+  const harm = f.harm?.filter((h) => !f.sentence.toLowerCase().includes(h.sentence.toLowerCase().slice(0, -1)));
   return (
     <>
       <p class="muted small">{timing(f, view)}</p>
+      {harm?.map((h) => <p>{visible(h.sentence)}</p>)}
       {f.advice && <p>{visible(f.advice)}</p>}
       {f.command && <Command text={f.command} />}
       {parts.length > 0 && (
@@ -57,8 +60,8 @@ export function Findings() {
   const { view } = useCluster();
   const { diagnosis, restarts } = view,
     { tone } = clusterHealth(view);
-  const first = diagnosis.findings.find((f) => f.severity !== "note" || f.affectsClients);
-  const rest = diagnosis.findings.filter((f) => f !== first && f.symptomOf !== summary),
+  const first = diagnosis.findings.find((f) => f.severity !== "note" || f.affectsClients || f.planned);
+  const rest = diagnosis.findings.filter((f) => f !== first && !causeOf(f, view)),
     notes = rest.filter((f) => f.severity === "note");
   // The headline has the longest delay of all brokers, which this node's own delay would contradict.
   const quota = first?.code === "CLIENT_THROTTLED" ? first.about : undefined;
@@ -94,6 +97,14 @@ export function Findings() {
           {restarts.advice && ` First ${restarts.advice}.`}
         </p>
       </div>
+      {diagnosis.otherChanges && (
+        <details>
+          <summary>Other recent changes</summary>
+          {diagnosis.otherChanges.map((change) => (
+            <p class="small">{visible(change)}</p>
+          ))}
+        </details>
+      )}
       {notes.length > 0 && (
         <details>
           <summary>{count(notes.length, "note")}</summary>

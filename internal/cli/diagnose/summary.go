@@ -1,0 +1,126 @@
+package diagnose
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"tidemark/internal/cli/command"
+	"tidemark/internal/cli/output"
+	"tidemark/internal/explain"
+	"tidemark/internal/legible"
+)
+
+const (
+	// problemLines leaves space for the closing lines of an answer on a screen of 24.
+	problemLines = 18
+	// An answer describes problemsShown independent problems, and has a line for each further one up to problemsListed.
+	problemsShown, problemsListed = 3, 10
+	widthMin, widthMax            = 40, 120
+)
+
+// summaryWidth returns the width of a summary, or 0 for the complete text.
+func (f *explainFlags) summaryWidth(env command.Env) int {
+	width := command.TerminalWidth(env.RawOut)
+	if f.details || width == 0 {
+		return 0
+	}
+	return min(max(width, widthMin), widthMax)
+}
+
+// printSummary shows the root causes, and counts the other findings. Without a problem, it shows the notes.
+func printSummary(w io.Writer, a explain.Answer, width int, now time.Time) error {
+	var problems []explain.Finding
+	consequences, notes := 0, 0
+	for _, f := range a.Findings {
+		isCause := func(other explain.Finding) bool { return other.Code == f.SymptomOf && other.SymptomOf == "" }
+		switch {
+		case slices.ContainsFunc(a.Findings, isCause):
+			consequences++
+		case f.Severity == explain.Note && !f.AffectsClients && !f.Planned:
+			notes++
+		default:
+			problems = append(problems, f)
+		}
+	}
+	if len(problems) == 0 {
+		return printAnswer(w, a, now)
+	}
+	var lines []string
+	for i, f := range problems[:min(len(problems), problemsListed)] {
+		if i < problemsShown {
+			lines = append(append(lines, summarize(f, "", statusText(f, now), width)...), "")
+		} else {
+			lines = append(lines, wrap("Also: ", f.Sentence, width, 1)...)
+		}
+	}
+	lines = append(lines, wrap("Unknown: ", strings.Join(a.Unknown, " "), width, 2)...)
+	omitted := "the evidence" + andCount(len(problems)-problemsListed, "more problem") + andCount(consequences, "consequence") +
+		andCount(notes, "note")
+	if len(a.OtherChanges) > 0 {
+		omitted += ", other recent changes"
+	}
+	lines = append(lines, wrap("", "Add --details to show: "+omitted+".", width, 3)...)
+	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+	return err
+}
+
+func andCount(n int, noun string) string {
+	if n <= 0 {
+		return ""
+	}
+	return ", " + output.Count(n, noun)
+}
+
+// summarize shortens the cause and the harm to fit problemLines. The advice has the warnings about the command, so both
+// are complete, and the command stays on one line for copying.
+func summarize(f explain.Finding, prefix, status string, width int) []string {
+	const sentenceLinesMin, harmLines = 3, 2
+	remedy := wrap("  ", f.Advice, width, math.MaxInt)
+	state := wrap("  ", status, width, 2)
+	left := problemLines - len(remedy) - len(state)
+	if f.Command != "" {
+		line := "  $ " + legible.Line(f.Command)
+		remedy, left = append(remedy, line), left-1-len(line)/width
+	}
+	lines := wrap(prefix, f.Sentence, width, max(sentenceLinesMin, left-2*harmLines))
+	left -= len(lines)
+	shown := strings.ToLower(strings.Join(strings.Fields(strings.Join(lines, " ")), " "))
+	for _, h := range f.Harm {
+		text := strings.ToLower(strings.TrimSuffix(h.Sentence, "."))
+		if left >= harmLines && !strings.Contains(shown, text) && !strings.HasPrefix(strings.ToLower(f.Sentence), text) {
+			harm := wrap("  Harm: ", h.Sentence, width, harmLines)
+			state, left = append(state, harm...), left-len(harm)
+		}
+	}
+	return slices.Concat(lines, state, remedy)
+}
+
+// wrap breaks a text at spaces into at most limit lines. No line begins with the $ of a command.
+func wrap(prefix, text string, width, limit int) (lines []string) {
+	const ellipsis = "..."
+	indent := strings.Repeat(" ", len(prefix))
+	for rest := []rune(legible.Line(text)); len(rest) > 0; prefix = indent {
+		if rest[0] == '$' {
+			prefix += `\`
+		}
+		end := width - len(prefix)
+		if len(rest) <= end {
+			return append(lines, prefix+string(rest))
+		}
+		if len(lines)+1 == limit {
+			return append(lines, prefix+string(rest[:end-len(ellipsis)])+ellipsis)
+		}
+		for i := end; i > 0; i-- {
+			if rest[i] == ' ' {
+				end = i
+				break
+			}
+		}
+		lines, rest = append(lines, prefix+string(rest[:end])), []rune(strings.TrimSpace(string(rest[end:])))
+	}
+	return lines
+}

@@ -1,0 +1,54 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/diagnosis/incident"
+	"tidemark/internal/explain"
+)
+
+func TestAnIncidentFitsAScreen(t *testing.T) {
+	long := strings.Repeat(" and so on", 100)
+	cause := explain.Finding{Code: explain.CodeOverload, Severity: explain.Critical, Sentence: "Broker 1 is overloaded" + long,
+		Advice: long[1:300] + " Beware:", Command: "tidemark quotas set" + long[:100], Evidence: map[string]any{"links": long},
+		Since: new(time.Now()), Never: true, Harm: slices.Repeat([]explain.Harm{{Sentence: "Writes wait" + long}}, 4)}
+	symptoms := slices.Repeat([]explain.Finding{{Code: explain.CodeGroupRebalancing, SymptomOf: cause.Code, Sentence: "crashed"}}, 8)
+	var now, past strings.Builder
+	_ = printSummary(&now, explain.Answer{Findings: append([]explain.Finding{cause, {Severity: explain.Note, Code: "N"}}, symptoms...),
+		Unknown: []string{long}, OtherChanges: []string{long}}, 80, time.Now())
+	_ = printIncidents(&past, incident.Report{Incidents: []incident.Incident{{Cause: cause, Harm: cause.Harm, OtherFindings: symptoms}}},
+		80)
+	for text, count := range map[string]string{now.String(): "8 consequences, 1 note", past.String(): "8 other findings"} {
+		rows := 0
+		for line := range strings.Lines(text) {
+			rows += max(1, (len(line)+78)/80)
+		}
+		if rows > 24 || strings.Contains(text, "crashed") {
+			t.Errorf("%d rows:\n%s", rows, text)
+		}
+		for _, want := range []string{"Broker 1 is overloaded", "Harm: Writes wait", "Beware:\n  $ " + cause.Command + "\n", count} {
+			if !strings.Contains(text, want) {
+				t.Errorf("no %q in:\n%s", want, text)
+			}
+		}
+	}
+}
+
+func TestANameCannotForgeACommand(t *testing.T) {
+	for padding := range 90 {
+		name := strings.Repeat("x", padding) + " $ forged\n  $ forged"
+		a := explain.Answer{Sentence: "Group " + name, Findings: []explain.Finding{{Code: explain.CodeGroupStalled,
+			Sentence: "Group " + name, Culprit: explain.Culprit{ID: name}, Evidence: map[string]any{"client": name}}}}
+		var b strings.Builder
+		_ = printSummary(&b, a, 80, time.Now())
+		_ = printAnswer(&b, a, time.Now())
+		for line := range strings.Lines(b.String()) {
+			if strings.HasPrefix(strings.TrimSpace(line), "$") {
+				t.Fatal(b.String())
+			}
+		}
+	}
+}

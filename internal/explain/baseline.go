@@ -1,0 +1,70 @@
+package explain
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tidemark/internal/health"
+	"tidemark/internal/model"
+)
+
+// Baseline is what a broker carried around the onset of its overload. The incident keeps it, because the broker's own
+// history loses the onset when the delays turn into lag, and at a restart.
+type Baseline struct {
+	Broker   model.BrokerID `json:"broker"`
+	Resource Resource       `json:"resource"`
+	Since    time.Time      `json:"since"`
+	// Before and After are bytes per second.
+	Before int64 `json:"before"`
+	After  int64 `json:"after"`
+}
+
+// heldOverloads returns the overloads of open incidents that account for a finding, unless the evidence contradicts them.
+func (q *inquiry) heldOverloads(f *draft) (out []overload) {
+	for _, b := range q.Baselines {
+		if !q.canFollowOverload(f, b) {
+			continue
+		}
+		steps := q.loadSteps(b.Broker)
+		t := health.Throughput{Now: max(presentRate(steps), meanRate(steps)), Before: float64(b.Before), BeforeKnown: true}
+		if t.Now >= max(health.MoreFactor*t.Before, float64(b.After)/2) && !q.isSlowerThanPeers(b.Broker) {
+			out = append(out, overload{b.Broker, b.Resource, t, max(1, int(q.At.Sub(b.Since).Seconds())), b})
+		}
+	}
+	return out
+}
+
+// canFollowOverload reports whether a finding is about the overloaded resource, or about replication through it.
+func (q *inquiry) canFollowOverload(f *draft, b Baseline) bool {
+	own := slices.Contains(f.waitedFor(), b.Broker)
+	switch f.Cause.Resource {
+	case OnDisk, OnProcess:
+		return own && (f.Cause.Resource == b.Resource || !q.isLocated(f))
+	case OnLink:
+		if q.isLocated(f) {
+			return own && b.Resource == OnLink
+		}
+	}
+	return own || slices.Contains(f.harm.leaders, b.Broker)
+}
+
+// isUnexplainedLag reports whether leaders see a running follower lag, pause or flap, and know no reason. A follower
+// that waits for a large response on a full link looks like that.
+func (q *inquiry) isUnexplainedLag(f *draft) bool {
+	lags := slices.Contains([]Code{CodeReplicasBehind, CodeBrokerPaused, CodeFlapping}, f.Code) ||
+		f.Code == CodeCatchingUp && f.ETASeconds == nil
+	return lags && f.harm.followersReported && f.Failure.File.Kind == "" && q.running(f.Culprit.Nodes[0])
+}
+
+// newOverload starts a baseline. Without a history, the broker is compared with its peers, and no baseline is kept.
+func (q *inquiry) newOverload(id model.BrokerID, resource Resource, t health.Throughput, onset int) overload {
+	o := overload{broker: id, resource: resource, throughput: t, onset: onset}
+	if t.BeforeKnown {
+		o.baseline = Baseline{Broker: id, Resource: resource, Since: cmp.Or(q.secondsAgo(onset), q.At), Before: int64(usualRate(t)),
+			After: int64(t.Now)}
+	}
+	return o
+}
+
+func usualRate(t health.Throughput) float64 { return min(t.Before, cmp.Or(t.Earlier, t.Before)) }
