@@ -102,9 +102,9 @@ func (w *window) backlog(most int64) int64 {
 	case from < w.p.LocalStart():
 		return most
 	case isolation == partition.ReadCommitted:
-		return w.p.Log().SizeBetween(from, w.p.LastStable())
+		return w.p.Log().LagBytes(from, w.p.LastStable())
 	}
-	return w.p.Log().SizeBetween(from, w.p.HighWatermark())
+	return w.p.Log().LagBytes(from, w.p.HighWatermark())
 }
 
 // acquire reads the log and locks records for a member. It puts them into out.
