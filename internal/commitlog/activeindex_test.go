@@ -249,3 +249,77 @@ func TestLagBytesReadsNoIndexFile(t *testing.T) {
 		}
 	}
 }
+
+func TestEvictedIndexEntriesMoveWithTheLog(t *testing.T) {
+	o := denseOptions(newMem(t))
+	o.OnDoubt = func(_ model.Offset, why error) { t.Error(why) }
+	l := open(t, o)
+	fill(t, l, 0, 600, 1)
+	must(t, o.FS.MkdirAll("/e/future"))
+	m, admit := l.NewMirror("/e/future"), func(int64) error { return nil }
+	must2(m.Copy(MirrorOptions{Admit: admit}))
+	fill(t, l, 0, 600, 1)
+	must(t, m.Switch(Relocation{Dir: "/e/t-0", Trash: "/d/trash", MaxBacklog: 1 << 20, Admit: admit}))
+	fill(t, l, 0, 600, 1)
+	checkIndexed(t, l)
+}
+
+func TestTruncationDuringAReadOfEvictedIndexEntries(t *testing.T) {
+	for name, read := range map[string]func(*Log) error{
+		"fetch":     func(l *Log) error { sl, err := l.Read(100, l.End(), 1, true); sl.Release(); return err },
+		"timestamp": func(l *Log) error { _, _, _, _, err := l.OffsetForTimestamp(1000, l.End()); return err },
+		"scrub":     func(l *Log) error { _, err := l.Scrub(0).Step(1 << 20); return err },
+	} {
+		var truncate *Log
+		o := denseOptions(vfs.NewFaulty(newMem(t), func(op vfs.Op) error {
+			if l := truncate; l != nil && op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, "index") {
+				truncate = nil
+				must2(l.TruncateTo(200))
+			}
+			return nil
+		}))
+		o.OnRebuilt = func(_ string, why error) { t.Errorf("%s: %v", name, why) }
+		l := open(t, o)
+		fill(t, l, 0, 1000, 1)
+		truncate = l
+		if err := read(l); err != nil || l.End() != 200 || len(l.Damages()) > 0 {
+			t.Errorf("%s: %v; the log ends at %d, with corruption %v", name, err, l.End(), l.Damages())
+		}
+		must2(l.Verify(0))
+	}
+}
+
+// docs/operations/sizing.md has these figures.
+func TestSizingFigures(t *testing.T) {
+	syncs, disk := 0, newMem(t)
+	o := denseOptions(vfs.NewFaulty(disk, func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir {
+			syncs++
+		}
+		return nil
+	}))
+	l := open(t, o)
+	for range 2 { // the first one also saves the leader epochs
+		syncs = 0
+		fill(t, l, 0, 600, 1)
+		must(t, mark(l))
+	}
+	if syncs != 7 {
+		t.Errorf("%d syncs per restart point", syncs)
+	}
+	const segments = 1000
+	for range segments {
+		fill(t, l, 0, 1, 1)
+		must(t, l.Roll())
+	}
+	must(t, l.Close(true))
+	o.Clean = true
+	l = open(t, o)
+	must(t, l.Close(false))
+	with := heapInUse()
+	runtime.KeepAlive(l)
+	if each := (with - heapInUse()) / segments; each > 500 { // garbage collection doubles it
+		t.Errorf("%d bytes of heap per closed segment", each)
+	}
+	runtime.KeepAlive(disk)
+}
