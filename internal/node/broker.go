@@ -178,6 +178,7 @@ func (b *brokers) subscribe() {
 	b.observer.Subscribe(b.listing.onMetadata) // first, so that the listeners do not wait for the replicas
 	b.observer.Subscribe(b.txns.NoteElections) // before a replica leads
 	b.observer.Subscribe(b.hosting.onMetadata)
+	b.meters.SizeFor(usableMemory())
 	b.observer.Subscribe(b.meters.Apply)
 	b.observer.Subscribe(func(img *metadata.Image, _ *metadata.Delta) { b.lifecycle.Published(img) })
 }

@@ -28,6 +28,7 @@ type Meters struct {
 	counters map[counted]*counter
 	holdings fair.Holdings // of counters
 	swept    quota.Time
+	capacity int64 // of counters
 }
 
 type counted struct {
@@ -50,8 +51,16 @@ type counter struct {
 	paused quota.Rate // throttle time in milliseconds, without overlaps
 }
 
-// countersMax bounds the memory, at some 500 bytes each. // invariant 2
-const countersMax = 20_000
+// The capacity bounds the memory, at some 500 bytes for each counter. // invariant 2
+const (
+	countersMin = 20_000
+	countersMax = 200_000 // bounds the time of a sweep and of Usage
+	// memoryPerCounter gives the counters about 3% of a node's memory.
+	memoryPerCounter = 16 << 10
+)
+
+// scanBatch is how many counters a scan visits before it releases the lock that every measured request needs.
+const scanBatch = 256
 
 // forgetAfter is how long an unused counter is kept, in milliseconds.
 const forgetAfter = quota.Time(time.Hour / time.Millisecond)
@@ -61,9 +70,16 @@ const sweepEvery = quota.Time(time.Minute / time.Millisecond)
 
 // New returns Meters for a cluster without quotas.
 func New(w quota.Window) *Meters {
-	m := &Meters{window: w, begun: time.Now(), counters: map[counted]*counter{}}
+	m := &Meters{window: w, begun: time.Now(), counters: map[counted]*counter{}, capacity: countersMin}
 	m.limits.Store(&quota.Limits{})
 	return m
+}
+
+// SizeFor adapts the number of counters to the node's memory, in bytes.
+func (m *Meters) SizeFor(memory int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.capacity = min(max(memory/memoryPerCounter, countersMin), countersMax)
 }
 
 // Apply is a metadata subscriber that installs changed quotas. Earlier usage counts against the new
@@ -130,22 +146,23 @@ func (m *Meters) counter(key counted, holder fair.Owner, now quota.Time) *counte
 	if now-m.swept > sweepEvery {
 		m.sweepLocked(now, forgetAfter)
 	}
-	if len(m.counters) >= countersMax && now-m.swept > m.window.Length { // rate-limit sweeps during a burst of new clients
+	if m.holdings.Total() >= m.capacity && now-m.swept > m.window.Length { // rate-limit sweeps during a burst of new clients
 		m.sweepLocked(now, m.window.Length*quota.Time(m.window.Samples))
 	}
-	if !m.holdings.Admits(holder, 1, countersMax) {
+	if m.counters[key] == nil && !m.holdings.Admits(holder, 1, m.capacity) {
 		key.owner = quota.Owner{}
 	}
 	if m.counters[key] == nil {
-		m.counters[key] = &counter{holder: holder}
+		m.counters[key] = &counter{holder: holder, used: now}
 		m.holdings.Add(holder, 1)
 	}
 	return m.counters[key]
 }
 
-// sweepLocked removes counters that have been unused for the given time (invariant 3).
+// sweepLocked removes counters that have been unused for the given time (invariant 3). It releases mu between batches.
 func (m *Meters) sweepLocked(now, unused quota.Time) {
 	m.swept = now
+	visited := 0
 	for key, n := range m.counters {
 		n.mu.Lock()
 		if now-n.used >= unused && n.until <= now && n.rate.Idle(m.window, now) && n.bucket.Full(n.limit, m.window, now) {
@@ -153,7 +170,16 @@ func (m *Meters) sweepLocked(now, unused quota.Time) {
 			m.holdings.Add(n.holder, -1)
 		}
 		n.mu.Unlock()
+		if visited++; visited%scanBatch == 0 {
+			letOthersIn(&m.mu)
+		}
 	}
+}
+
+// letOthersIn releases a lock briefly. A map may change between the steps of an iteration.
+func letOthersIn(held sync.Locker) {
+	held.Unlock()
+	held.Lock()
 }
 
 // Record records usage and returns the client's throttle time.

@@ -85,10 +85,10 @@ func TestManyNames(t *testing.T) {
 		if m.Record(quota.Produce, Client{"alice", "app", "alice"}, 5000) == 0 {
 			t.Fatal("not throttled")
 		}
-		for i := range 10 * countersMax {
+		for i := range 10 * countersMin {
 			m.Record(quota.Produce, Client{"mallory", fmt.Sprint(i), "mallory"}, 1)
 		}
-		if n := len(m.counters); n > countersMax+1 {
+		if n := len(m.counters); n > countersMin+1 {
 			t.Errorf("%d counters", n)
 		}
 		if m.Record(quota.Produce, Client{"alice", "app", "alice"}, 1) == 0 {
@@ -104,6 +104,22 @@ func TestManyNames(t *testing.T) {
 		m.Record(quota.Produce, Client{"mallory", "new", "mallory"}, 1)
 		if n := len(m.counters); n > 3 {
 			t.Errorf("%d counters without a client", n)
+		}
+	})
+}
+
+// Clients that share a counter would throttle each other.
+func TestTenThousandClientsKeepTheirOwnQuotas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := New(window())
+		m.SizeFor(512 << 20)
+		m.Apply(with(map[string]float64{"producer_byte_rate": 100, "consumer_byte_rate": 100, "request_percentage": 100}), nil)
+		for i := range 10_000 {
+			for _, kind := range []quota.Kind{quota.Produce, quota.Fetch, quota.Request} {
+				if delay := m.Record(kind, Client{"app", fmt.Sprint(i), "app"}, 50); delay > 0 {
+					t.Fatalf("client %d is throttled for %v", i, delay)
+				}
+			}
 		}
 	})
 }

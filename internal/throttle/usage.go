@@ -24,7 +24,9 @@ func (m *Meters) Usage(most int) []Usage {
 	m.mu.RLock()
 	all := make(map[counted]*counter, len(m.counters))
 	for key, n := range m.counters {
-		all[key] = n
+		if all[key] = n; len(all)%scanBatch == 0 {
+			letOthersIn(m.mu.RLocker())
+		}
 	}
 	m.mu.RUnlock()
 	now := m.now()

@@ -146,7 +146,7 @@ var fixed = []struct{ file, name, value, page string }{
 	{"diagnosis/incident/merge.go", "RecordsMax", "200", "200 incidents and 1 MiB"},
 	{"diagnosis/incident/causes.go", "causesMax", "6", "20, with 6 findings of 6 KiB each"},
 	{"api/cluster/creator.go", "maxPendingName", "1000", "1,000"},
-	{"throttle/meters.go", "countersMax", "20_000", "20,000"},
+	{"throttle/meters.go", "countersMin", "20_000", "20,000 to 200,000"},
 	{"server/connrate.go", "ipsMax", "20_000", "20,000"},
 }
 
