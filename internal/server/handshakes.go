@@ -11,6 +11,8 @@ import (
 const (
 	// unauthenticatedMin is how many unauthenticated connections a listener keeps, however short of memory or slots.
 	unauthenticatedMin = 1000
+	// spareSlots are the connection slots that further ones leave free.
+	spareSlots = 128
 	// The approximate memory of a connection in a SASL exchange, and in a TLS handshake.
 	saslBytes, tlsBytes = 16 << 10, 32 << 10
 	// handshakeStall is how long a client may take for its next step before a new connection can replace it.
@@ -32,11 +34,11 @@ func (c *Config) unauthenticatedMax() int {
 	return int(max(c.Memory.limit/each, unauthenticatedMin))
 }
 
-// nearlyFull reports whether less than a sixteenth of a listener's connection slots is free.
+// nearlyFull reports whether fewer than spareSlots of a listener's connection slots are free.
 func (g *Gate) nearlyFull(listener string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	near := func(open, limit int) bool { return exceeds(open, limit-limit/16) }
+	near := func(open, limit int) bool { return exceeds(open+spareSlots, limit) }
 	return near(g.mu.open, g.most) || near(g.mu.open, g.mu.limits.Max) ||
 		near(g.listenerLocked(listener).open, g.mu.limits.Listeners[listener].Max)
 }

@@ -140,7 +140,7 @@ func TestUnfinishedHandshakesLockNobodyOut(t *testing.T) {
 
 func TestIdleSocketsLeaveConnectionSlots(t *testing.T) {
 	withCrowd(t, Config{}, func(t *testing.T, c crowd) {
-		c.cfg.Gate.most = 1120
+		c.cfg.Gate.most = 1050 + spareSlots
 		for range 1200 {
 			c.connect("10.0.0.1")
 			synctest.Wait()
