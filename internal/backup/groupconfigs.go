@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/legible"
 	"tidemark/internal/ops"
 )
 
@@ -112,7 +113,7 @@ func (p *Plan) restoreGroupConfigs(ctx context.Context, _ *reader, id string) er
 		if denied(err) || errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.PolicyViolation) {
 			p.omitf("group %s does not get %s=%s: %v", id, name, p.GroupConfigs[id][name], err)
 		} else if err != nil {
-			return fmt.Errorf("setting the configs of group %s: %w", id, err)
+			return fmt.Errorf("setting the configs of group %s: %w", legible.Line(id), err)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/legible"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
 )
@@ -218,16 +219,18 @@ func commitGroup(ctx context.Context, admin *ops.Admin, offsets []RestoredOffset
 	})
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup):
-		return fmt.Errorf("a consumer joined group %s during the restore, so its offsets were not restored; stop the consumer", id)
+		return fmt.Errorf("a consumer joined group %s during the restore, so its offsets were not restored; stop the consumer",
+			legible.Line(id))
 	case denied(err):
 		return err
 	case err != nil:
-		return fmt.Errorf("group %s: %w", id, err)
+		return fmt.Errorf("group %s: %w", legible.Line(id), err)
 	}
 	found, err := fetchOffsets(ctx, admin, id)
 	for _, tp := range slices.SortedFunc(maps.Keys(commits), model.TopicPartition.Compare) {
 		if got, ok := found[tp]; err == nil && (!ok || got.Offset != commits[tp].Offset) {
-			err = fmt.Errorf("group %s has offset %d in %v instead of the restored %d", id, got.Offset, tp, commits[tp].Offset)
+			err = fmt.Errorf("group %s has offset %d in %v instead of the restored %d", legible.Line(id),
+				got.Offset, tp, commits[tp].Offset)
 		}
 	}
 	return err

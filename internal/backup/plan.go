@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/legible"
 	"tidemark/internal/ops"
 )
 
@@ -91,7 +92,7 @@ func (p *Plan) omitf(format string, args ...any) {
 func (p *Plan) rejectf(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.rejected = append(p.rejected, fmt.Sprintf(format, args...))
+	p.rejected = append(p.rejected, legible.Line(fmt.Sprintf(format, args...)))
 }
 
 func (p *Plan) targets() (all []*target) {

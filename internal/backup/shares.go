@@ -149,11 +149,12 @@ func (p *Plan) startShareGroup(ctx context.Context, offsets []RestoredOffset) er
 	})
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup):
-		return fmt.Errorf("a consumer joined share group %s during the restore, so its offsets were not restored; stop the consumer", id)
+		return fmt.Errorf("a consumer joined share group %s during the restore, so its offsets were not restored; stop the consumer",
+			legible.Line(id))
 	case denied(err):
 		p.omitf("the offsets of share group %s are not restored: that %v", id, err)
 	case err != nil:
-		return fmt.Errorf("share group %s: %w", id, err)
+		return fmt.Errorf("share group %s: %w", legible.Line(id), err)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"tidemark/internal/legible"
 )
 
 // capGroups lowers the offsets of consumer groups or share groups beyond the recovered ends, and notes the groups in the plan.
@@ -24,7 +26,7 @@ func (a *Admin) capGroups(ctx context.Context, plan *RecoveryPlan, kind string, 
 	capped, active, err := a.capListed(ctx, groups, ends, dryRun)
 	plan.Rewound, plan.MaySkip = append(plan.Rewound, capped...), append(plan.MaySkip, active...)
 	if err == nil && len(active) > 0 {
-		return fmt.Errorf("group %s is beyond the recovered end and has members; stop them", active[0])
+		return fmt.Errorf("group %s is beyond the recovered end and has members; stop them", legible.Line(active[0]))
 	}
 	return err
 }
@@ -60,7 +62,7 @@ func (a *Admin) lowerStranded(ctx context.Context, plan *RecoveryPlan) error {
 	for id, starts := range plan.stranded {
 		if _, err := a.SetShareStarts(ctx, id, starts); err != nil {
 			return fmt.Errorf("share group %s is beyond the log end, and would skip new records; stop its members, and run "+
-				"the command again: %w", id, err)
+				"the command again: %w", legible.Line(id), err)
 		}
 	}
 	return nil

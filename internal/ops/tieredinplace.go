@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/legible"
 	"tidemark/internal/model"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/inventory"
@@ -149,7 +150,7 @@ func (a *Admin) recoverInPlace(ctx context.Context, plan *RecoveryPlan, patience
 	}
 	if len(plan.MaySkip) > 0 && !plan.request.AllowLoss {
 		return fmt.Errorf("group %s is beyond the recovered end and has members, so it could skip new records; stop them, "+
-			"or add --allow-loss", plan.MaySkip[0])
+			"or add --allow-loss", legible.Line(plan.MaySkip[0]))
 	}
 	var names []model.TopicPartition
 	for _, p := range plan.InPlace {
