@@ -15,7 +15,8 @@ import (
 // somebody interrupts it.
 type campaign struct {
 	first         uint64
-	seeds         int // 0: without end
+	seeds         int  // 0: without end
+	mixed         bool // see withFeatures
 	limit         time.Duration
 	every         time.Duration // between two lines of progress, 0: none
 	violationsMax int           // 0: without end
@@ -51,6 +52,9 @@ func (r *campaign) work() {
 		seed, ok := r.take()
 		if !ok {
 			return
+		}
+		if r.mixed {
+			seed = withFeatures(seed)
 		}
 		w := NewWorld(seed, false)
 		r.took(seed, w, w.Run())

@@ -13,6 +13,7 @@ var (
 	firstFlag    = flag.Uint64("first", 1, "first seed of the run")
 	forFlag      = flag.Duration("for", 0, "run seeds for this long, however many they are")
 	progressFlag = flag.Duration("progress", 0, "report this often, 0: never")
+	mixedFlag    = flag.Bool("mixed", false, "add handovers, pipelining and health reports to the seeds")
 	violations   = flag.Int("violations", 10, "end the run after so many violations")
 )
 
@@ -28,6 +29,7 @@ func TestCluster(t *testing.T) {
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // worlds are small and short-lived
 	r := campaign{first: *firstFlag, seeds: *seedsFlag, limit: *forFlag, every: *progressFlag, violationsMax: *violations}
+	r.mixed = *mixedFlag
 	if r.limit > 0 {
 		r.seeds = 0
 	}

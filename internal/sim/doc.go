@@ -24,6 +24,7 @@
 // With bit 37 too, they choose a store and disable tiering in phases (storeidentity.go, tieredphases.go); TestTieredPhases runs them.
 // Seeds with bit 34 set put the brokers in sites and set min.insync.racks (racks.go); TestMinRacks runs them.
 // Seeds with bit 33 set hand leaderships over in planned changes (handover.go); TestHandovers runs them.
+// make sim and TestFeaturesTogether combine bits 33, 39 and 40, because a broker has all three by default.
 //
 // # Invariants
 //
