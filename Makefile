@@ -13,7 +13,7 @@ DISK    ?= /var/tmp
 BIN     ?= bin/tidemark
 PREFIX  ?= /usr/local
 
-.PHONY: build help install package module deps dev test test-integration test-long test-race check sim faults chaos procedures incidents power-cuts mutants fuzz conformance bench bench-clients bench-light bench-distance bench-mirrors bench-shares bench-render bench-micro bench-kafka bench-flush bench-txn bench-core bench-raw bench-tls bench-console bench-volume bench-pinned bench-tuning soak console pictures generate clean
+.PHONY: build help install package module deps dev test test-integration test-long test-race check sim histories faults chaos procedures incidents power-cuts mutants fuzz conformance bench bench-clients bench-light bench-distance bench-mirrors bench-shares bench-render bench-micro bench-kafka bench-flush bench-txn bench-core bench-raw bench-tls bench-console bench-volume bench-pinned bench-tuning soak console pictures generate clean
 
 build: ## Build bin/tidemark
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/tidemark
@@ -74,8 +74,13 @@ test-race: ## Run all package tests with the race detector
 # SIM_DURATION=1h. An interrupt ends it with a summary.
 sim: ## Run the simulator for SEEDS seeds or for SIM_DURATION
 	$(GO) test -c -o bin/sim.test ./internal/sim
-	./bin/sim.test -test.run 'TestCluster$$' -test.timeout 0 -test.v -progress=10s -seeds=$(or $(SEEDS),2000) \
+	./bin/sim.test -test.run 'TestCluster$$' -test.timeout 0 -test.v -progress=10s -mixed -seeds=$(or $(SEEDS),2000) \
 		$(if $(SIM_DURATION),-for=$(SIM_DURATION)) $(if $(SIM_FIRST),-first=$(SIM_FIRST))
+
+# See "Histories" in docs/internals/testing.md.
+histories: ## Run whole nodes under faults in virtual time for MINUTES, or SEEDS histories from SEED
+	@TIDEMARK_LONG=1 $(GO) test ./test/histories -count=1 -timeout 0 -v -run '^TestHistories$$' \
+		-seed=$(or $(SEED),0) -seeds=$(or $(SEEDS),0) -minutes=$(or $(MINUTES),10) -length=$(or $(LENGTH),3m) -only='$(ONLY)'
 
 # The cases of docs/internals/testing.md with real faults: make faults COUNT=5
 faults: deps build ## Run the tests with real faults COUNT times

@@ -41,8 +41,8 @@ const (
 		`metadata of epoch \d+, the log is at \d+|the broker is shutting down|failed to load partition`
 	// SIGKILL can interrupt a write between two pages.
 	tornWrite Fault = `truncating log during recovery .*(incomplete batch header|remain in the file|record batch is truncated)`
-	// A power cut can leave any unflushed file incomplete, but nothing below the recovery point.
-	unflushedFiles Fault = `truncating log during recovery|restart point is unusable|producer snapshot ignored|` +
+	// UnflushedFiles is a power cut. It can leave any unflushed file incomplete, but nothing below the recovery point.
+	UnflushedFiles Fault = `truncating log during recovery|restart point is unusable|producer snapshot ignored|` +
 		`rebuilding .* from the log|has been rebuilt`
 )
 

@@ -92,7 +92,7 @@ func (c *Cluster) CutPower(nodes ...*Node) {
 		if n.disk == nil {
 			c.T.Fatalf("node %d has no loop disk", n.ID)
 		}
-		n.Expect(unflushedFiles, DiskError) // SIGSTOP may reach a thread only after its write has failed
+		n.Expect(UnflushedFiles, DiskError) // SIGSTOP may reach a thread only after its write has failed
 		n.Pause()                           // a machine without power cannot react to I/O errors
 	}
 	for _, n := range nodes {

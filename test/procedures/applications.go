@@ -134,6 +134,10 @@ func (d *deployment) produce() error {
 		return err
 	}
 	defer d.closer(cl)()
+	// During a write, franz-go would request the ID under a contended mutex, which stops a virtual clock.
+	if _, _, err := cl.ProducerID(d.running); err != nil {
+		return err
+	}
 	var previousLatency time.Duration
 	for count := firstBurst; d.running.Err() == nil; count = 1 {
 		var records []*kgo.Record

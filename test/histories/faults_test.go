@@ -1,0 +1,205 @@
+package histories
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"tidemark/test/cluster"
+	"tidemark/test/procedures"
+	"tidemark/test/virtual"
+)
+
+// someNodes returns one node, two, or all of them.
+func (h *history) someNodes(r *rand.Rand) []*virtual.Node {
+	return shuffled(r, h.Nodes)[:pick(r, 1, 1, 1, 2, 2, len(h.Nodes))]
+}
+
+func (h *history) startLater(r *rand.Rand, nodes ...*virtual.Node) func() {
+	return func() {
+		for _, n := range shuffled(r, nodes) {
+			n.Start()
+			h.Pass(pick(r, 0, 0, 3*time.Second))
+		}
+	}
+}
+
+func crash(h *history, r *rand.Rand) func() {
+	nodes := h.someNodes(r)
+	for _, n := range nodes {
+		n.Kill()
+		h.Pass(pick(r, 0, 0, time.Second))
+	}
+	return h.startLater(r, nodes...)
+}
+
+// crashInWrite kills a node between two disk operations of its ordinary work, its shutdown or its recovery.
+func crashInWrite(h *history, r *rand.Rand) func() {
+	n := pick(r, h.Nodes...)
+	n.Disk.BeforeChange(1+r.IntN(pick(r, 20, 200, 1000)), n.Kill)
+	switch r.IntN(3) {
+	case 0:
+		h.stop(n)
+	case 1:
+		n.Kill()
+		n.Start()
+	}
+	return func() {
+		n.Disk.BeforeChange(0, nil)
+		n.Start()
+	}
+}
+
+// stop kills a node that other faults keep from shutting down, as a service manager does.
+func (h *history) stop(n *virtual.Node) {
+	defer time.AfterFunc(30*time.Second, n.Kill).Stop()
+	n.Stop()
+}
+
+func cutPower(h *history, r *rand.Rand) func() {
+	h.explain(lostWrites...)
+	h.Expect(cluster.UnflushedFiles, `below its own high watermark`)
+	nodes := h.someNodes(r)
+	if !h.plan.flushed {
+		nodes = nodes[:1]
+	}
+	for _, n := range nodes {
+		n.CutPower(pick(r, 0, 50, 95))
+	}
+	return h.startLater(r, nodes...)
+}
+
+// partition separates one or two nodes from some or all of the others. Clients usually still reach both sides.
+func partition(h *history, r *rand.Rand) func() {
+	h.Expect(cluster.CutOff)
+	nodes := shuffled(r, h.Nodes)
+	size := pick(r, 1, 1, 2)
+	side, others, clients := nodes[:size], nodes[size:pick(r, size+1, len(nodes), len(nodes))], r.IntN(4) == 0
+	h.Note("cut %v off from %v; also from the clients: %v", side, others, clients)
+	var heals []func()
+	for _, a := range side {
+		for _, b := range others {
+			heals = append(heals, h.Network.Cut(a.Host, b.Host))
+		}
+		if clients {
+			heals = append(heals, h.Network.Cut(a.Host, virtual.ClientHost))
+		}
+	}
+	return func() {
+		for _, heal := range heals {
+			heal()
+		}
+	}
+}
+
+// resetConnections delays packets first, so that the resets hit requests and responses in flight.
+func resetConnections(h *history, r *rand.Rand) func() {
+	host := pick(r, virtual.ClientHost, pick(r, h.Nodes...).Host)
+	h.Note("reset the connections of %v repeatedly", host)
+	heal := h.Network.Delay(host, 30*time.Millisecond)
+	defer heal()
+	for range 10 {
+		h.Pass(time.Duration(r.Int64N(int64(2 * time.Second))))
+		h.Network.Reset(host)
+	}
+	return nil
+}
+
+func delayPackets(h *history, r *rand.Rand) func() {
+	h.Expect(cluster.CutOff)
+	n, delay := pick(r, h.Nodes...), pick(r, 30*time.Millisecond, 300*time.Millisecond, 2*time.Second)
+	h.Note("delay the packets of %v by %v", n, delay)
+	return h.Network.Delay(n.Host, delay)
+}
+
+func slowDisk(h *history, r *rand.Rand) func() {
+	h.explain(stalledDisk...)
+	h.Expect(cluster.DiskStall, cluster.CutOff)
+	n, delay := pick(r, h.Nodes...), pick(r, 10*time.Millisecond, 300*time.Millisecond, 25*time.Second)
+	h.Note("each write of %v takes %v", n, delay)
+	return n.Disk.Slow(delay)
+}
+
+func fillDisk(h *history, r *rand.Rand) func() {
+	h.explain(fullDisk...)
+	h.Expect(cluster.DiskFull)
+	n := pick(r, h.Nodes...)
+	h.Note("fill the disk of %v", n)
+	return n.Disk.Fill()
+}
+
+// flipByte corrupts a replica of an application's topic. It spares the second half of a segment, because no
+// checksum covers the offset and the epoch of a log's newest batch (docs/known-issues.md).
+func flipByte(h *history, r *rand.Rand) func() {
+	h.explain(slices.Concat(corruption, lostWrites)...)
+	h.Expect(cluster.Corruption, cluster.UnflushedFiles, `below its own high watermark`)
+	dir := replicaDir(pick(r, procedures.WorkloadTopics()...).Name, 0)
+	for _, n := range shuffled(r, h.Brokers) {
+		entries, _ := n.Disk.Files().List(dir) // not every broker has a replica
+		for _, e := range shuffled(r, entries) {
+			if !strings.HasSuffix(e.Name, ".log") || e.Size < 1000 {
+				continue
+			}
+			f, err := n.Disk.Files().Open(path.Join(dir, e.Name))
+			h.Must(err)
+			position, b := r.Int64N(e.Size/2), make([]byte, 1)
+			_, err = f.ReadAt(b, position)
+			h.Must(err)
+			b[0] ^= 1 << r.IntN(8)
+			_, err = f.WriteAt(b, position)
+			h.Must(errors.Join(err, f.Close()))
+			h.Note("flip a bit at byte %d of %s/%s on %v", position, dir, e.Name, n)
+			h.flipped = true
+			return nil
+		}
+	}
+	return nil
+}
+
+// advertised returns advertised.listeners with these ports.
+func advertised(n *virtual.Node, brokerPort, controllerPort uint16) string {
+	var listeners []string
+	if n.Broker {
+		listeners = append(listeners, "PLAINTEXT://"+n.Address(brokerPort))
+	}
+	if n.Controller {
+		listeners = append(listeners, "CONTROLLER://"+n.Address(controllerPort))
+	}
+	return "advertised.listeners=" + strings.Join(listeners, ",")
+}
+
+const wrongPort = 9999
+
+var wrongSettings = []func(*virtual.Node) string{
+	func(n *virtual.Node) string { return advertised(n, wrongPort, virtual.ControllerPort) },
+	func(n *virtual.Node) string { return advertised(n, virtual.BrokerPort, wrongPort) },
+	func(n *virtual.Node) string { return advertised(n, wrongPort, wrongPort+1) },
+	func(n *virtual.Node) string { return "controller.quorum.bootstrap.servers=" + n.Address(wrongPort) },
+	func(n *virtual.Node) string { return fmt.Sprint("log.dirs=/unmounted-", n.ID) },
+	func(*virtual.Node) string { return "replica.fetch.max.bytes=1" },
+	func(*virtual.Node) string { return "max.connections=2" },
+}
+
+// misconfigure rolls a wrong setting out to some nodes, and later corrects it.
+func misconfigure(h *history, r *rand.Rand) func() {
+	h.explain(exit...)
+	h.Expect(cluster.CutOff)
+	nodes, setting := h.someNodes(r), pick(r, wrongSettings...)
+	for _, n := range nodes {
+		h.stop(n)
+		n.Settings = []string{setting(n)}
+		n.Start()
+		h.Pass(pick(r, time.Second, 10*time.Second))
+	}
+	return func() {
+		for _, n := range nodes {
+			h.stop(n)
+			n.Settings = nil
+			n.Start()
+		}
+	}
+}

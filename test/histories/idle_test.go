@@ -1,0 +1,132 @@
+package histories
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/test/level"
+	"tidemark/test/virtual"
+)
+
+// TestEightIdleDays passes the default retention of records, offsets, producer IDs and transactional IDs.
+func TestEightIdleDays(t *testing.T) {
+	level.Long(t)
+	idle(t, 24*time.Hour)
+}
+
+// TestEightIdleMinutes is the same with those settings scaled, so that a minute counts as a day.
+func TestEightIdleMinutes(t *testing.T) {
+	level.Integration(t)
+	idle(t, time.Minute, "log.retention.minutes=7", "log.roll.ms=420000", "log.retention.check.interval.ms=5000",
+		"offsets.retention.minutes=7", "offsets.retention.check.interval.ms=5000",
+		"producer.id.expiration.ms=60000", "producer.id.expiration.check.interval.ms=5000",
+		"transactional.id.expiration.ms=420000", "transaction.remove.expired.transaction.cleanup.interval.ms=5000")
+}
+
+// quietTopic is written only at the beginning and the end, and dailyTopic once a day.
+const quietTopic, dailyTopic = "quiet", "daily"
+
+func idle(t *testing.T, day time.Duration, settings ...string) {
+	virtual.Run(t, virtual.Options{Limit: 8*day + time.Hour}, func(t *testing.T) {
+		h := newHistory(t, plan{Layout: virtual.Layout{Nodes: 3, Settings: settings}, calm: true})
+		h.Start()
+		_, err := h.admin.CreateTopics(t.Context(), 1, replicationFactor, nil, quietTopic, dailyTopic)
+		h.Must(err)
+		h.produce(h.client, quietTopic, 0)
+		transactional := h.Client(kgo.TransactionalID("abandoned"))
+		h.Must(transactional.BeginTransaction())
+		h.produce(transactional, dailyTopic, 0)
+		h.Must(transactional.EndTransaction(t.Context(), kgo.TryCommit))
+		transactional.Close()
+		h.consume("abandoned", 0).Close()
+		classic, consumer := h.consume("classic", 0), h.consume("consumer", 0, kgo.ServerSideBalancer())
+		h.wantKept("abandoned group", "classic group", "consumer group", "producer ID", "record", "transactional ID")
+
+		var early int
+		for days := int64(1); days <= 8; days++ {
+			h.Pass(day)
+			h.produce(h.client, dailyTopic, days+1)
+			h.Note("day %d", days)
+			switch days {
+			case 2:
+				early = runtime.NumGoroutine()
+			case 6:
+				h.wantKept("abandoned group", "classic group", "consumer group", "record", "transactional ID")
+			}
+		}
+		h.wantKept("classic group", "consumer group")
+		if late := runtime.NumGoroutine(); late > early+100 {
+			t.Errorf("the cluster has grown from %d to %d goroutines", early, late)
+		}
+
+		// The applications stop for longer than a retention check, and must then continue at their offsets.
+		classic.Close()
+		consumer.Close()
+		h.produce(h.client, quietTopic, 1)
+		h.Pass(min(day/2, 15*time.Minute))
+		rollingRestart(h, newRandom(1))
+		h.AwaitHealthy()
+		h.wantKept("classic group", "consumer group", "producer ID")
+		h.consume("classic", 1)
+		h.consume("consumer", 1, kgo.ServerSideBalancer())
+		h.checkProtections()
+	})
+}
+
+func (h *history) produce(cl *kgo.Client, topic string, wantOffset int64) {
+	h.T.Helper()
+	r, err := cl.ProduceSync(h.T.Context(), &kgo.Record{Topic: topic}).First()
+	if err != nil || r.Offset != wantOffset {
+		h.T.Fatalf("produced to %s at offset %d, want %d: %v", topic, r.Offset, wantOffset, err)
+	}
+}
+
+// consume joins a group, reads one record of quietTopic, and commits once.
+func (h *history) consume(group string, wantOffset int64, options ...kgo.Opt) *kgo.Client {
+	h.T.Helper()
+	cl := h.Client(append(options, kgo.ConsumerGroup(group), kgo.ConsumeTopics(quietTopic), kgo.DisableAutoCommit())...)
+	ctx, cancel := context.WithTimeout(h.T.Context(), virtual.Patience)
+	defer cancel()
+	fetches := cl.PollFetches(ctx)
+	if records := fetches.Records(); len(records) != 1 || records[0].Offset != wantOffset {
+		h.T.Fatalf("group %s has received %d records, want the one at offset %d: %v", group, len(records), wantOffset, fetches.Err())
+	}
+	h.Must(cl.CommitUncommittedOffsets(ctx))
+	return cl
+}
+
+// wantKept requires exactly these things, in alphabetical order, not to have expired.
+func (h *history) wantKept(want ...string) {
+	h.T.Helper()
+	ctx := h.T.Context()
+	var kept []string
+	note := func(name string, exists bool) {
+		if exists {
+			kept = append(kept, name)
+		}
+	}
+	for _, group := range []string{"abandoned", "classic", "consumer"} {
+		offsets, err := h.admin.FetchOffsets(ctx, group)
+		h.Must(except(err, kerr.GroupIDNotFound))
+		note(fmt.Sprint(group, " group"), len(offsets) > 0)
+	}
+	producers, producersErr := h.admin.DescribeProducers(ctx, kadm.TopicsSet{quietTopic: {0: {}}})
+	starts, startsErr := h.admin.ListStartOffsets(ctx, quietTopic)
+	transactions, transactionsErr := h.admin.ListTransactions(ctx, nil, nil)
+	h.Must(errors.Join(producersErr, startsErr, starts.Error(), transactionsErr))
+	note("producer ID", len(producers.SortedProducers()) > 0)
+	note("record", starts[quietTopic][0].Offset == 0)
+	note("transactional ID", len(transactions) > 0)
+	if !slices.Equal(kept, want) {
+		h.T.Errorf("the cluster keeps %q, want %q", kept, want)
+	}
+}
