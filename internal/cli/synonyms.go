@@ -2,7 +2,6 @@ package cli
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -31,7 +30,7 @@ func acceptSynonyms(c *cobra.Command) {
 	switch {
 	case isTopicReport(c):
 		acceptTopicArgument(c)
-	case strings.HasSuffix(c.Use, " TOPIC"), strings.HasSuffix(c.Use, " [TOPIC]"):
+	case c.Use == c.Name()+" TOPIC", c.Use == c.Name()+" [TOPIC]":
 		acceptTopicFlag(c)
 	}
 }
