@@ -1917,11 +1917,29 @@ components:
             - "null"
         fewerReplicasCount:
           type: integer
+        hiddenTopics:
+          type: integer
+        missingUsers:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         uncopiedCount:
           type: integer
         uncopiedTopics:
           items:
             $ref: '#/components/schemas/explain.MirrorShortfall'
+          type:
+            - array
+            - "null"
+        visibility:
+          type: string
+        weakerCount:
+          type: integer
+        weakerTopics:
+          items:
+            $ref: '#/components/schemas/explain.WeakerTopic'
           type:
             - array
             - "null"
@@ -3401,6 +3419,17 @@ components:
         waiting:
           type: integer
       type: object
+    explain.WeakerTopic:
+      properties:
+        configs:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        topic:
+          type: string
+      type: object
     forecast.BrokerRestart:
       properties:
         answer:
@@ -4749,6 +4778,8 @@ components:
         at:
           format: date-time
           type: string
+        hiddenTopics:
+          type: integer
         topics:
           items:
             $ref: '#/components/schemas/status.TopicDurability'
@@ -5486,6 +5517,12 @@ components:
       properties:
         copies:
           type: integer
+        discarded:
+          items:
+            $ref: '#/components/schemas/status.Loss'
+          type:
+            - array
+            - "null"
         losses:
           items:
             $ref: '#/components/schemas/status.Loss'

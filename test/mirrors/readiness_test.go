@@ -121,6 +121,27 @@ func TestHiddenGroupStopsASwitch(t *testing.T) {
 	west.wantOffset("billing", "orders", 1)
 }
 
+// The standby hides a topic from the mirror that would copy it back.
+func TestReverseMirrorLacksAnACL(t *testing.T) {
+	level.Long(t)
+	p := startSecured(t)
+	east, west := p.east, p.west
+	east.create("orders", 1)
+	east.create("payments", 1)
+	west.follow("dr", east, ".*")
+	west.grant(reads("mirror"), entry(acl.Allow, "mirror", acl.DescribeConfigs, acl.Topic, "orders"),
+		entry(acl.Allow, "mirror", acl.Describe, acl.Cluster, acl.ClusterName))
+	west.addUser("mirror")
+	p.clientFile("west", "mirror")
+	addr := west.c.ExternalBootstrap()
+	plan := west.output("mirrors", "switch", "dr", "--dry-run", "--reverse-source", addr, "--reverse-credentials", "west")
+	west.wantText(plan, "cannot copy 1 of the topics, such as payments")
+	west.mirrors("failover", "dr", "--yes")
+	plan = east.output("mirrors", "failback", "dr", "--dry-run", "--source", addr, "--credentials", "west")
+	east.wantText(plan, "hide 1 of its mirror's topics")
+	east.wantHidden(plan, "payments")
+}
+
 func TestPlansNameUsersAndConfigs(t *testing.T) {
 	level.Integration(t)
 	east, west := start(t, 1), start(t, 1)

@@ -234,6 +234,7 @@ export interface TopicDurability {
   mirrorSample?: { at: string };
   problems: string[];
   losses: { partition: number; offsets?: { from: number; to: number }; cause: string }[];
+  discarded?: { partition: number; offsets: { from: number; to: number } }[];
   partitions: { partition: number; leader: number; copies: ReplicaCopy[] }[];
 }
 

@@ -55,6 +55,15 @@ function Report({ topic: t, first }: { topic: TopicDurability; first: number }) 
           ))}
         </Notice>
       )}
+      {t.discarded && (
+        <Notice tone="info">
+          {t.discarded.map((d) => (
+            <div>
+              partition {d.partition} discarded drill records at offsets {range(d.offsets.from, d.offsets.to)}
+            </div>
+          ))}
+        </Notice>
+      )}
       <Stats>
         <Stat label="Complete copies" value={integer(t.copies)} note={`min.insync.replicas is ${t.minIsr}`} />
         <Stat label="Racks" value={t.racks ? integer(t.racks) : unknown} note={`min.insync.racks is ${t.minRacks}`} />

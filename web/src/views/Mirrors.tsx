@@ -49,6 +49,7 @@ interface Mirror extends Lag {
     groups: number;
     lateRecords?: number;
     lateCheckedAt?: string;
+    coverage?: { hiddenTopics?: number };
     missingUsers?: string[];
     problems?: { step: string; topic?: string; group?: string; message: string }[];
   } | null;
@@ -57,7 +58,14 @@ interface Mirror extends Lag {
 /** A mirror, or one of its topics. */
 type Row = Lag & Partial<Pick<Mirror, "sync" | "switch" | "fence">>;
 
-const syncWarning = (l: Row) => (l.sync?.problems?.length ? "metadata sync fails" : l.sync?.lateRecords ? "late writes" : "");
+/** The brokers stop checking once the mirror is promoted. */
+const hiddenTopics = (l: Row) => (l.state === "promoted" ? 0 : (l.sync?.coverage?.hiddenTopics ?? 0));
+
+function syncWarning(l: Row) {
+  if (l.sync?.problems?.length) return "metadata sync fails";
+  if (hiddenTopics(l) > 0) return "topics are missing";
+  return l.sync?.lateRecords ? "late writes" : "";
+}
 
 function health(l: Row): Health {
   if (l.stoppedPartitions > 0) return { tone: "bad", label: "Stopped" };
@@ -169,6 +177,9 @@ function Notices({ of: m }: { of: Mirror }) {
       )}
       {!!m.sync?.lateRecords && (
         <Notice tone="warn">The source has {count(m.sync.lateRecords, "offset")} that the promoted topics lack.</Notice>
+      )}
+      {hiddenTopics(m) > 0 && (
+        <Notice tone="warn">The mirror cannot copy {count(hiddenTopics(m), "selected topic")} that ACLs hide in the source.</Notice>
       )}
       {m.sync?.missingUsers && (
         <Notice tone="info">These SCRAM users exist only in the source: {visible(m.sync.missingUsers.join(", "))}</Notice>
