@@ -18,7 +18,7 @@ type hosted struct {
 	recovery recovery.Replica // guarded by apply
 	unsafe   bool             // unclean.leader.election.enable: the topic prefers availability
 	repair   replicaRepair
-	failed   atomic.Bool // it is offline in a directory that works, and reported as lost
+	failed   atomic.Bool // it is offline, and reported as lost
 	// leads is the leader epoch in which the coordinators were told that this
 	// replica leads, NoLeaderEpoch if they were not. Guarded by apply.
 	leads model.LeaderEpoch

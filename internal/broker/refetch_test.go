@@ -67,6 +67,20 @@ func TestFalseAlarmOnBothReplicasEndsWithTheOwnSegments(t *testing.T) {
 	})
 }
 
+func TestRepairOnAFailedDirectoryGivesUpItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, apply, p, _ := damaged(t, 2)
+		defer closeBoth(n)
+		apply(leaves(2, 1))
+		pass(0)
+		n[2].dirFailed(dirID(1), []model.TopicPartition{p[2].TP()})
+		pass(0)
+		if dir, _ := n[2].dirq.outcome(idOf(p[2])); dir != model.LostDir {
+			t.Errorf("the controller has %s", dir)
+		}
+	})
+}
+
 func TestRepairWithoutALeaderReportsWhatItRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, apply, p, good := damaged(t, 2)

@@ -234,6 +234,7 @@ func (b *Broker) truncateForRepair(h *hosted, mp *metadata.Partition, from model
 	perform(h.P)
 	if err != nil {
 		b.cfg.Events.Emit(b.event(journal.ReplicaFailed, tp, "refetch", err.Error()))
+		b.updateRepair(h, func(r *recovery.Repair) { r.Recovered(false, time.Now()) })
 	}
 	h.ReportCorruption() // so that new corruption at the same offsets is reported again
 	b.startFetchers(b.Image(), h)

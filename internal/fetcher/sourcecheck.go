@@ -1,9 +1,11 @@
 package fetcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
@@ -11,7 +13,7 @@ import (
 )
 
 // CheckSource reads the committed offsets in [from, to) from a's leader, and verifies their checksums. It fetches as a
-// consumer, because a follower's fetch offset is an acknowledgement. A leader that denies or withholds the records passes,
+// consumer, because a follower's fetch offset is an acknowledgement. A leader that denies the read passes,
 // since that says nothing about its log.
 func (f *Fetchers) CheckSource(ctx context.Context, a Assignment, from, to model.Offset) error {
 	select {
@@ -28,8 +30,20 @@ func (f *Fetchers) CheckSource(ctx context.Context, a Assignment, from, to model
 	}
 	defer conn.Close()
 	var res peer.ReplicaFetchResult
-	for from < to {
+	for retries := 0; from < to; {
 		records, err := f.consume(ctx, conn, a, from, &res)
+		if throttled := err == nil && len(records) == 0 && res.Throttle > 0; throttled || isEarly(err) {
+			if retries++; retries > checkRetries {
+				return cmp.Or(err, errors.New("a consumer quota withholds the records"))
+			}
+			select {
+			case <-time.After(min(max(res.Throttle, f.cfg.Backoff), f.cfg.Timeout)):
+				continue
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		retries = 0
 		if err != nil {
 			return fmt.Errorf("fetch at offset %d: %w", from, err)
 		}
@@ -45,6 +59,15 @@ func (f *Fetchers) CheckSource(ctx context.Context, a Assignment, from, to model
 
 // checksMax bounds the concurrent calls of CheckSource. Each has a connection to a leader.
 const checksMax = 4
+
+// checkRetries bounds the consecutive fetches of a check that are throttled or early.
+const checkRetries = 5
+
+// isEarly reports whether the leader may not have applied its election yet.
+func isEarly(err error) bool {
+	e, ok := errors.AsType[*peer.CodeError](err)
+	return ok && (e.Code == peer.CodeNotLeader || e.Code == peer.CodeUnknownLeaderEpoch)
+}
 
 func (f *Fetchers) consume(ctx context.Context, conn Leader, a Assignment, at model.Offset, res *peer.ReplicaFetchResult) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.cfg.Timeout)

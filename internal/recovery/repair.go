@@ -135,7 +135,7 @@ func (r *Repair) Disqualify() { r.lost = true }
 // Resume continues a refetch that a restart has interrupted.
 func (r *Repair) Resume(tail Defect) { r.beginRefetch(tail) }
 
-// Recovered ends a LostTail. whole is false if the loss was accepted instead.
+// Recovered ends a LostTail. whole is false if the loss was accepted instead, or the truncation failed.
 func (r *Repair) Recovered(whole bool, now time.Time) {
 	r.lost = false
 	if r.phase != refetching {

@@ -176,3 +176,16 @@ func TestRefetchEndsBelowItsTargetOnlyIfTheLeaderDoes(t *testing.T) {
 	s.CaughtUp = true
 	s.after(Tick, Finish, Stalled)
 }
+
+// Release 0.5 could truncate two replicas at once.
+func TestResumedRefetchWaitsForNoOtherReplica(t *testing.T) {
+	s := newRepairStory(t)
+	s.leaves(2, model.DamagedDir)
+	s.leaves(3, model.DamagedDir)
+	s.Defects = Defects{{Kind: LostTail, From: 10, To: 30}}
+	s.Resume(s.Defects[0])
+	s.after(0, NoStep, Refetching)
+	if s.Recovered(true, s.now); s.Dir(ownDir) != ownDir {
+		t.Error("the replica cannot rejoin")
+	}
+}
