@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/model"
 	"tidemark/internal/vfs"
 )
 
@@ -14,25 +13,7 @@ import (
 // has the temporary suffix until all of them have been moved.
 const oldLogDir = "before-rebuild"
 
-// SetAsideAndStartAt is TruncateFullyAndStartAt, except that the segments are kept in a
-// subdirectory until RemoveOldLog. If a rebuild restarts, the original log stays there
-// and the partial copy is deleted.
-func (l *Log) SetAsideAndStartAt(off model.Offset) error {
-	return l.rebuildAt(off, "replica missed tombstones or transaction markers; rebuilding it from the leader")
-}
-
-func (l *Log) rebuildAt(off model.Offset, why string) error {
-	l.layoutMu.Lock()
-	defer l.layoutMu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.writable(); err != nil {
-		return err
-	}
-	l.o.Log.Warn(why, "dir", l.Dir(), "end", l.End(), "oldLog", l.file(oldLogDir))
-	return l.fail(l.restartAt(off, l.setAside))
-}
-
+// setAside keeps the original log if a rebuild restarts, and deletes the partial copy.
 func (l *Log) setAside(segments []*segment) error {
 	final := l.file(oldLogDir)
 	exists, err := vfs.Exists(l.fs, final)

@@ -224,7 +224,7 @@ func (ld *loader) loadSegments() (model.Offset, error) {
 	}
 	n := len(ld.segs)
 	if n == 0 {
-		// The directory is new, or a crash came while truncateFully had deleted all
+		// The directory is new, or a crash came while restartAt had deleted all
 		// segments and not yet made the new one. The epochs are those of the old ones.
 		ld.epochs.truncateFromEnd(0)
 		return ld.o.LogStart, nil

@@ -140,10 +140,5 @@ func (l *Log) SecureLocal() error {
 	return l.fail(errors.Join(removeIfThere(l.fs, l.file(startSnapshotName)), l.epochs.save(l.fs, l.Dir()), l.fs.SyncDir(l.Dir())))
 }
 
-// SetAsideUntiered is SetAsideAndStartAt for a replica whose remote range is no longer in the store.
-func (l *Log) SetAsideUntiered(off model.Offset) error {
-	return l.rebuildAt(off, "tiered storage was disabled while this replica was out of sync; rebuilding it from the leader")
-}
-
 // DiskFree returns the free and the total bytes of the log's file system.
 func (l *Log) DiskFree() (free, total uint64, err error) { return l.fs.DiskFree(filepath.Dir(l.Dir())) }

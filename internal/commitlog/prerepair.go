@@ -32,27 +32,6 @@ func (s *preRepairSegment) file(suffix string) string {
 	return filepath.Join(s.dir, segmentFile(s.base, suffix))
 }
 
-// TruncateForRepair is TruncateTo, except that whole segments are kept until TrimPreRepair.
-func (l *Log) TruncateForRepair(off model.Offset) (TruncateInfo, error) {
-	return l.truncateTo(off, true)
-}
-
-// RestartForRepair is TruncateFullyAndStartAt, except that the segments are kept until TrimPreRepair.
-func (l *Log) RestartForRepair(off model.Offset) error {
-	l.layoutMu.Lock()
-	defer l.layoutMu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.writable(); err != nil {
-		return err
-	}
-	move, err := l.prepareRepair()
-	if err != nil {
-		return l.fail(err)
-	}
-	return l.fail(l.restartAt(off, move))
-}
-
 // prepareRepair creates the subdirectory, and returns the function that moves segments there.
 func (l *Log) prepareRepair() (move func([]*segment) error, err error) {
 	name := preRepairPrefix + strconv.FormatInt(int64(l.End()), 10)

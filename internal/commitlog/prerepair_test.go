@@ -28,7 +28,7 @@ func wantPreRepair(t *testing.T, l *Log, caughtUp bool, want ...model.Offset) {
 
 func TestTruncatedSegmentsStayUntilRefetched(t *testing.T) {
 	l, o, mem := recordedLog(t)
-	must2(l.TruncateForRepair(10))
+	must2(l.Truncate(10, KeepForRepair))
 	wantPreRepair(t, l, false, 10, 20, 30)
 	must2(l.Append(tenAt(10)))
 	wantPreRepair(t, l, false, 20, 30)
@@ -45,9 +45,9 @@ func TestTruncatedSegmentsStayUntilRefetched(t *testing.T) {
 
 func TestRepairDuringARepair(t *testing.T) {
 	l, _, mem := recordedLog(t)
-	must2(l.TruncateForRepair(30))
+	must2(l.Truncate(30, KeepForRepair))
 	must2(l.Append(tenAt(30)))
-	must(t, l.TrimPreRepair(func() bool { return l.RestartForRepair(0) == nil }))
+	must(t, l.TrimPreRepair(func() bool { return l.Restart(0, KeepForRepair) == nil }))
 	wantPreRepair(t, l, false, 30, 0, 10, 20, 30)
 	must(t, mem.RemoveAll(l.file(preRepairPrefix+"40")))
 	wantPreRepair(t, l, false, 0, 10, 20, 30)
@@ -81,7 +81,7 @@ func TestReadPreRepair(t *testing.T) {
 	} {
 		l, _, mem := recordedLog(t)
 		must(t, writePlain(mem, l.path(10, logSuffix), slices.Concat(c.file...)))
-		must2(l.TruncateForRepair(10))
+		must2(l.Truncate(10, KeepForRepair))
 		must2(l.Append(batch(10, c.epoch, 2, 0, 10)))
 		l.compaction.Store(&model.Compaction{Purged: c.purged, Cleaned: c.purged})
 		for range 2 {
@@ -105,18 +105,18 @@ func TestPowerLossDuringARepairKeepsEveryRecord(t *testing.T) {
 		})
 		l := open(t, o)
 		if crashes = nil; from == 0 {
-			must(t, l.RestartForRepair(0))
+			must(t, l.Restart(0, KeepForRepair))
 		} else {
-			must2(l.TruncateForRepair(from))
+			must2(l.Truncate(from, KeepForRepair))
 		}
 		for i, crash := range crashes {
 			o.FS = crash
 			l := open(t, o)
 			if d := l.Damages(); d != nil {
-				must2(l.TruncateForRepair(d[0].RefetchFrom()))
+				must2(l.Truncate(d[0].RefetchFrom(), KeepForRepair))
 			}
 			if l.Start() > 0 {
-				must(t, l.RestartForRepair(0))
+				must(t, l.Restart(0, KeepForRepair))
 			}
 			for l.End() < 40 {
 				got := must2(l.ReadPreRepair(l.End(), l.End()+1))

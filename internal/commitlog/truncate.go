@@ -27,13 +27,35 @@ type TruncateInfo struct {
 	CleanedLowered bool
 }
 
+// Disposal is what happens to the whole segments that a truncation removes.
+type Disposal uint8
+
+// The disposals.
+const (
+	Discard        Disposal = iota
+	KeepForRepair           // in before-repair-END/, each until TrimPreRepair finds it refetched
+	KeepForRebuild          // in before-rebuild/, all until RemoveOldLog
+)
+
+// disposer returns the function that takes the segments out of the log's directory.
+func (l *Log) disposer(d Disposal) (func([]*segment) error, error) {
+	switch d {
+	case KeepForRepair:
+		return l.prepareRepair()
+	case KeepForRebuild:
+		return l.setAside, nil
+	}
+	return l.deleteSegments, nil
+}
+
 // TruncateTo removes every record at or above off. A batch that off splits
 // goes as a whole, so End may end up below off. Epochs that begin at or after
 // off are forgotten even if there was nothing to cut (KAFKA-10706). The cut is
 // durable when it returns: bytes written later can't mix with old ones.
-func (l *Log) TruncateTo(off model.Offset) (TruncateInfo, error) { return l.truncateTo(off, false) }
+func (l *Log) TruncateTo(off model.Offset) (TruncateInfo, error) { return l.Truncate(off, Discard) }
 
-func (l *Log) truncateTo(off model.Offset, repair bool) (TruncateInfo, error) {
+// Truncate is TruncateTo with a choice of Disposal.
+func (l *Log) Truncate(off model.Offset, d Disposal) (TruncateInfo, error) {
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
 	l.mu.Lock()
@@ -52,11 +74,10 @@ func (l *Log) truncateTo(off model.Offset, repair bool) (TruncateInfo, error) {
 		return info, nil
 	}
 	start, flushed, cleaned := l.Start(), l.Flushed(), l.FirstDirty()
-	remove := l.deleteSegments
-	err := l.truncateKept(off)
-	if err == nil && repair {
-		remove, err = l.prepareRepair()
+	if err := l.truncateKept(off); err != nil {
+		return TruncateInfo{}, l.fail(err)
 	}
+	remove, err := l.disposer(d)
 	if err != nil {
 		return TruncateInfo{}, l.fail(err)
 	}
@@ -65,7 +86,7 @@ func (l *Log) truncateTo(off model.Offset, repair bool) (TruncateInfo, error) {
 	if off < l.segments()[0].base || off < l.Start() {
 		err = l.restartAt(off, remove)
 	} else {
-		err = l.truncateAt(off, remove, repair)
+		err = l.truncateAt(off, remove, d != Discard)
 	}
 	if err != nil {
 		return TruncateInfo{}, l.fail(err)
@@ -107,7 +128,10 @@ func (l *Log) StoredEndBelow(off model.Offset) (model.Offset, error) {
 
 // TruncateFullyAndStartAt drops everything: the log is then empty and begins
 // at off. Write the recovery point and log start checkpoints afterwards.
-func (l *Log) TruncateFullyAndStartAt(off model.Offset) error {
+func (l *Log) TruncateFullyAndStartAt(off model.Offset) error { return l.Restart(off, Discard) }
+
+// Restart is TruncateFullyAndStartAt with a choice of Disposal.
+func (l *Log) Restart(off model.Offset, d Disposal) error {
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
 	l.mu.Lock()
@@ -119,10 +143,14 @@ func (l *Log) TruncateFullyAndStartAt(off model.Offset) error {
 		return fmt.Errorf("truncate fully and start at %d: %w", off, ErrOffsetOutOfRange)
 	}
 	l.o.Log.Info("log fully truncated", "dir", l.Dir(), "offset", off, "start", l.Start(), "end", l.End())
-	if off >= l.End() {
+	if off >= l.End() && d == Discard {
 		return l.fail(l.skipTo(off))
 	}
-	return l.fail(l.truncateFully(off))
+	remove, err := l.disposer(d)
+	if err != nil {
+		return l.fail(err)
+	}
+	return l.fail(l.restartAt(off, remove))
 }
 
 // publish replaces what readers see after a truncation. Only then may files
@@ -141,10 +169,7 @@ func (l *Log) publish(v []*segment, start, end model.Offset) {
 	l.mu.restartPoints = slices.DeleteFunc(slices.Clone(l.mu.restartPoints), func(at model.Offset) bool { return at > end || at <= start })
 }
 
-// truncateFully replaces all segments by an empty one at off.
-func (l *Log) truncateFully(off model.Offset) error { return l.restartAt(off, l.deleteSegments) }
-
-// restartAt is truncateFully with a choice of how the old segments leave the directory.
+// restartAt replaces all segments by an empty one at off.
 func (l *Log) restartAt(off model.Offset, remove func([]*segment) error) error {
 	return l.replaceAll(off, RemoteState{End: off}, remove)
 }

@@ -1,10 +1,22 @@
 package partition
 
 import (
+	"tidemark/internal/commitlog"
 	"tidemark/internal/journal"
 	"tidemark/internal/model"
 	"tidemark/internal/replica"
 )
+
+// refetchReasons are the truncations of records that the replica must fetch again. It keeps its segments meanwhile.
+// Every other reason discards them.
+var refetchReasons = map[replica.Reason]struct {
+	disposal commitlog.Disposal
+	warning  string // unless the repair reports the truncation
+}{
+	replica.ReasonDamaged:          {commitlog.KeepForRepair, ""},
+	replica.ReasonMissedTombstones: {commitlog.KeepForRebuild, "replica missed tombstones or transaction markers"},
+	replica.ReasonUntiered:         {commitlog.KeepForRebuild, "tiered storage was disabled while this replica was out of sync"},
+}
 
 // TruncateFor truncates the log after a fetch at offset fetched returned a diverging epoch
 // (KIP-101, KIP-279). leaderStart is the leader's log start offset. Unless the result is
@@ -70,11 +82,7 @@ func (p *Partition) truncate(off model.Offset, why replica.Reason) error {
 		}
 	}
 	defer p.recordMove(restartCause(why), p.log.LogStart())
-	truncateTo := p.log.TruncateTo
-	if why == replica.ReasonDamaged {
-		truncateTo = p.log.TruncateForRepair
-	}
-	info, err := truncateTo(off)
+	info, err := p.log.Truncate(off, refetchReasons[why].disposal)
 	if err != nil {
 		return p.writeFailed(err)
 	}
@@ -161,16 +169,11 @@ func (p *Partition) truncateFully(off model.Offset, why replica.Reason) error {
 		p.removing(p.log.Start(), why)
 	}
 	defer p.recordMove(restartCause(why), p.log.LogStart())
-	restart := p.log.TruncateFullyAndStartAt
-	switch why {
-	case replica.ReasonMissedTombstones:
-		restart = p.log.SetAsideAndStartAt
-	case replica.ReasonUntiered:
-		restart = p.log.SetAsideUntiered
-	case replica.ReasonDamaged:
-		restart = p.log.RestartForRepair
+	reason := refetchReasons[why]
+	if reason.warning != "" {
+		p.logger.Warn(reason.warning+"; rebuilding it from the leader", "dir", p.log.Dir(), "end", p.log.End())
 	}
-	if err := restart(off); err != nil { // epochs go with it (KAFKA-9491)
+	if err := p.log.Restart(off, reason.disposal); err != nil { // epochs go with it (KAFKA-9491)
 		return p.writeFailed(err)
 	}
 	if err := p.cutBelow(); err != nil {
