@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"tidemark/internal/commitlog"
@@ -128,7 +129,7 @@ func (b *broker) start() {
 	} else if w.cfg.Retention {
 		w.every(2*second, &b.node, "retention", b.retain)
 	}
-	if w.cfg.CleanedUp != 0 {
+	if w.cfg.CleanedUp != 0 || slices.Contains(w.cfg.Faults, "false-alarm") {
 		w.every(second, &b.node, "repair gaps", b.repairGaps)
 	}
 	if w.cfg.Compaction {

@@ -38,6 +38,7 @@ type hosted struct {
 
 	recovery   recovery.Replica
 	repair     recovery.Repair
+	alarms     recovery.Defects // see raiseFalseAlarms
 	withdrawal recovery.Verdict
 	missing    model.Offset // the checkpointed high watermark while the log ends below it
 

@@ -210,6 +210,8 @@ func (n *nemesis) strike(fault string) {
 		n.strikeSite(fault, b)
 	case "remove-segments":
 		n.removeSegments()
+	case "false-alarm":
+		b.raiseFalseAlarms()
 	case "churn":
 		w.clients.churn()
 	case "clock":

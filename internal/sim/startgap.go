@@ -76,7 +76,21 @@ func (b *broker) fileChecks() recovery.FileChecks {
 	return checks
 }
 
-func (h *hosted) defects() (all recovery.Defects) {
+// raiseFalseAlarms has each replica take a committed segment for corrupt, until a repair or a restart. Reads still succeed.
+func (b *broker) raiseFalseAlarms() {
+	if !b.up {
+		return
+	}
+	for _, h := range b.hosted {
+		segments := h.p.Log().Segments()
+		if s := segments[len(segments)/2]; s.Base < h.p.HighWatermark() {
+			h.alarms = recovery.Defects{{Kind: recovery.Corrupt, From: s.Base, To: s.Base + 1, RefetchFrom: s.Base}}
+		}
+	}
+}
+
+func (h *hosted) defects() recovery.Defects {
+	all := slices.Clone(h.alarms)
 	if gap, found := h.p.StartGap(); found {
 		all = append(all, gap)
 	}
@@ -103,6 +117,9 @@ func (b *broker) repairGaps() {
 		switch want := h.repair.Next(facts, now); want.Step {
 		case recovery.NoStep:
 			continue
+		case recovery.CheckSource:
+			source := b.w.brokers[p.Leader-1].find(h.tp)
+			h.repair.SourceChecked(source != nil && source.alarms == nil, now)
 		case recovery.Withdraw:
 			if leads {
 				counts.yielded++
@@ -111,9 +128,10 @@ func (b *broker) repairGaps() {
 		case recovery.Truncate:
 			counts.refetched++
 			b.w.logf(&b.node, "refetches %s", h.tp)
-			h.missing = h.p.HighWatermark()
+			h.missing, h.alarms = h.p.HighWatermark(), nil
 			b.checkpoint()
 			b.trouble("refetch", h.p.Refetch(p.LeaderEpoch, want.From))
+			b.w.check.truncatedForRepair(h)
 			b.kickLoops()
 		case recovery.Finish:
 			h.recovered()
@@ -135,6 +153,14 @@ func (b *broker) withdraw(h *hosted) {
 			h.withdrawal = recovery.Accepted
 		}
 	})
+}
+
+// truncatedForRepair excuses the truncation of committed records, unless the controller still counts on the replica.
+func (c *checker) truncatedForRepair(h *hosted) {
+	if _, p, ok := c.w.quorum.image().PartitionByID(h.key()); ok && recovery.Electable(p, model.BrokerID(h.b.id)) {
+		c.w.fail("CommittedNotTruncated: %s %s: repaired while it can be elected", h.b.name, h.tp)
+	}
+	h.verified = min(h.verified, h.p.LogEnd())
 }
 
 // startIsPermitted checks a replica's account of its log start offset.

@@ -46,3 +46,24 @@ func TestRemovedSegments(t *testing.T) {
 		t.Error("the faults did not reach all rules")
 	}
 }
+
+// TestFalseAlarms takes a twentieth of -seeds.
+func TestFalseAlarms(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	yielded, refetched := 0, 0
+	for i := range uint64(max(20, *seedsFlag/20)) {
+		seed := *firstFlag + i
+		w := newWorld(seed, false, func(s *Swarm) {
+			s.Replicas, s.SegmentBytes = 3, 256
+			s.Unclean, s.PowerLoss, s.FlushOnAck, s.Compaction, s.Throttle = false, false, false, false, 0
+			s.Faults = []string{"false-alarm", "false-alarm", "kill", "bounce", "clean", "cut", "failover", "lose-alter", "elect"}
+		})
+		if err := w.Run(); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+		yielded, refetched = yielded+w.gaps.yielded, refetched+w.gaps.refetched
+	}
+	if t.Logf("%d leaders yielded, %d replicas refetched", yielded, refetched); min(yielded, refetched) == 0 {
+		t.Error("the faults did not reach all rules")
+	}
+}
