@@ -18,6 +18,8 @@ type Baseline struct {
 	// Before and After are bytes per second.
 	Before int64 `json:"before"`
 	After  int64 `json:"after"`
+	// OfPeers means that Before is the load of the next busiest broker, because no time without delays was known.
+	OfPeers bool `json:"ofPeers,omitempty"`
 }
 
 // heldOverloads returns the overloads of open incidents that account for a finding, unless the evidence contradicts them.
@@ -29,6 +31,9 @@ func (q *inquiry) heldOverloads(f *draft) (out []overload) {
 		steps := q.loadSteps(b.Broker)
 		t := health.Throughput{Now: max(presentRate(steps), meanRate(steps)), Before: float64(b.Before), BeforeKnown: true}
 		if t.Now >= max(health.MoreFactor*t.Before, float64(b.After)/2) && !q.isSlowerThanPeers(b.Broker) {
+			if b.OfPeers {
+				t = health.Throughput{Now: t.Now, Peers: t.Before}
+			}
 			out = append(out, overload{b.Broker, b.Resource, t, max(1, int(q.At.Sub(b.Since).Seconds())), b})
 		}
 	}
@@ -57,14 +62,14 @@ func (q *inquiry) isUnexplainedLag(f *draft) bool {
 	return lags && f.harm.followersReported && f.Failure.File.Kind == "" && q.running(f.Culprit.Nodes[0])
 }
 
-// newOverload starts a baseline. Without a history, the broker is compared with its peers, and no baseline is kept.
+// newOverload starts a baseline.
 func (q *inquiry) newOverload(id model.BrokerID, resource Resource, t health.Throughput, onset int) overload {
-	o := overload{broker: id, resource: resource, throughput: t, onset: onset}
-	if t.BeforeKnown {
-		o.baseline = Baseline{Broker: id, Resource: resource, Since: cmp.Or(q.secondsAgo(onset), q.At), Before: int64(usualRate(t)),
-			After: int64(t.Now)}
+	b := Baseline{Broker: id, Resource: resource, Since: cmp.Or(q.secondsAgo(onset), q.At), Before: int64(usualRate(t)),
+		After: int64(t.Now)}
+	if !t.BeforeKnown {
+		b.Before, b.OfPeers = int64(t.Peers), true
 	}
-	return o
+	return overload{id, resource, t, onset, b}
 }
 
 func usualRate(t health.Throughput) float64 { return min(t.Before, cmp.Or(t.Earlier, t.Before)) }

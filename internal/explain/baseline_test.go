@@ -97,3 +97,17 @@ func TestRebuildIsNoNetworkFault(t *testing.T) {
 		}
 	}
 }
+
+func TestOverloadWithoutAHistoryIsHeldToo(t *testing.T) {
+	first, later := observedCluster(), observedCluster()
+	first.slowLinkOfLeader()
+	later.copiesTo(3, 420, 380, replicastate.CauseNetwork)
+	for _, e := range []*Evidence{first, later} {
+		e.carries(1, 900, 900, flow(report.Produced, "t", 900, 60))
+		e.Nodes[1].Load.DelayedAgo = 60
+	}
+	later.Baselines = Explain(first, Scope{}).Findings[0].Baselines
+	if a := Explain(later, Scope{}); !strings.Contains(a.Sentence, "against 307 kB/s on the next busiest broker; topic t") {
+		t.Error(a.Sentence)
+	}
+}

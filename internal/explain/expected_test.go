@@ -153,3 +153,13 @@ func TestMaintenanceIsNoIncident(t *testing.T) {
 		}
 	}
 }
+
+func TestTruncationAfterAnElectionIsNoIncident(t *testing.T) {
+	for _, inSync := range []bool{true, false} {
+		e := observedCluster()
+		e.lags("t", 0, report.Follower{Broker: 2, InSync: inSync, Causes: []replicastate.Cause{replicastate.CauseDivergedTruncating}})
+		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) == inSync {
+			t.Errorf("in sync: %t: %s", inSync, lines(a.Findings))
+		}
+	}
+}

@@ -82,6 +82,13 @@ func (s *symptom) hasCause(causes ...replicastate.Cause) bool {
 	return slices.Contains(causes, s.cause())
 }
 
+// followsElection matches what an in-sync follower shows for a moment after any leader change. If it lasts, writes
+// wait and the follower leaves the ISR.
+func (s *symptom) followsElection() bool {
+	return s.hasCause(replicastate.CauseDivergedTruncating, replicastate.CauseNeverFetched, replicastate.CauseEpochMismatch) &&
+		s.reported.InSync && !s.p.UnderMinISR
+}
+
 // cause is the most likely cause according to the partition leader, or "".
 func (s *symptom) cause() replicastate.Cause {
 	if s.reported == nil {
@@ -236,6 +243,9 @@ func (b findingTemplate) finding(who party, of []*symptom) draft {
 		Cause: Cause{Resource: b.waitsFor}, harm: harm{followersReported: true}}
 	if b.code == CodeFlapping && !slices.ContainsFunc(of, func(s *symptom) bool { return !s.reported.InSync }) {
 		f.Severity = Note // it may have been restarted twice
+	}
+	if !slices.ContainsFunc(of, func(s *symptom) bool { return !s.followsElection() }) {
+		f.Severity = Note
 	}
 	var lag, bytes int64
 	var example *report.Follower

@@ -18,8 +18,8 @@ type overload struct {
 	broker     model.BrokerID
 	resource   Resource
 	throughput health.Throughput
-	onset      int      // seconds ago
-	baseline   Baseline // zero if there is none
+	onset      int // seconds ago
+	baseline   Baseline
 }
 
 // baselinesMax keeps a finding small enough for an incident to store it.
@@ -31,7 +31,7 @@ func (q *inquiry) overloadFinding(all []overload) draft {
 	var brokers []model.BrokerID
 	var baselines []Baseline
 	for _, one := range all {
-		if one.baseline.After > 0 && !slices.Contains(brokers, one.broker) && len(baselines) < baselinesMax {
+		if !slices.Contains(brokers, one.broker) && len(baselines) < baselinesMax {
 			baselines = append(baselines, one.baseline)
 		}
 		brokers = addOnce(brokers, one.broker)

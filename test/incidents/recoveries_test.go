@@ -65,11 +65,11 @@ func keepsOverloadedLeader(w *world, begin trigger) {
 	repair()
 }
 
-// replaceDisk gives a stopped broker-only node an empty, formatted disk.
-func (w *world) replaceDisk(n *cluster.Node) {
+// replaceDisk gives a stopped node an empty, formatted disk.
+func (w *world) replaceDisk(n *cluster.Node, formatFlags ...string) {
 	cluster.MountDisk(w.t, n.Dir, "64g")
 	w.must(os.RemoveAll(n.Dir + ".tidemark"))
-	cluster.Run(w.t, "", "storage", "format", "--config", n.Properties, "--cluster-id", w.ClusterID)
+	cluster.Run(w.t, "", append([]string{"storage", "format", "--config", n.Properties, "--cluster-id", w.ClusterID}, formatFlags...)...)
 }
 
 // electsAfterDiskLoss loses only the record that no other disk had.

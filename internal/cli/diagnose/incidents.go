@@ -92,7 +92,7 @@ func printIncidents(w io.Writer, r incident.Report, width int) error {
 	local := func(t time.Time) string { return t.Local().Format(time.DateTime) }
 	output.Printf(&b, "Since %s: %s\n", local(r.Since), r.Sentence)
 	for _, in := range r.Incidents {
-		fmt.Fprintf(&b, "\nIncident %s, %s: %s\n", in.ID, in.Severity, in.Span(r.At, local))
+		output.Printf(&b, "\nIncident %s, %s: %s\n", in.ID, in.Severity, in.Span(r.At, local))
 		printIncident(&b, in, width)
 	}
 	if len(r.Unobserved)+len(r.Unknown) > 0 {

@@ -106,6 +106,13 @@ func (r *Record) sortCauses() {
 	slices.SortStableFunc(r.Causes, func(a, b Cause) int {
 		return cmp.Or(cmp.Compare(depthOf(&b.Finding), depthOf(&a.Finding)), cmp.Compare(weight(b), weight(a)))
 	})
+	// A rebuild is a consequence, and yet the cause of the brief delays on the links that it fills.
+	if best := r.Causes[0]; waitsForNode(&best.Finding) {
+		r.promote(slices.IndexFunc(r.Causes, func(c Cause) bool {
+			return c.Finding.Code == explain.CodeCatchingUp && c.Finding.SymptomOf == "" &&
+				c.Finding.Cause != nil && weight(c) > weight(best)
+		}))
+	}
 	// What was blamed only after a broker had gone down cannot be the reason for that.
 	i := slices.IndexFunc(r.Causes, func(c Cause) bool { return isDown(&c.Finding) })
 	if i > 0 && r.Causes[0].First.After(r.Causes[i].First) {
