@@ -220,7 +220,7 @@ func (n *node) timeGet(ctx context.Context, path string) (time.Duration, error) 
 }
 
 func (r *referenceRun) restart(ctx context.Context) (metrics, error) {
-	earlier, err := os.Stat(r.n.log)
+	earlier, err := r.incompleteHandovers()
 	if err != nil {
 		return nil, err
 	}
@@ -230,15 +230,26 @@ func (r *referenceRun) restart(ctx context.Context) (metrics, error) {
 	}
 	m := metrics{{"graceful shutdown, s", time.Since(begin).Seconds()}}
 	if !r.isKafka() {
-		log, err := os.ReadFile(r.n.log)
+		incomplete, err := r.incompleteHandovers()
 		if err != nil {
 			return nil, err
 		}
-		incomplete := bytes.Count(log[earlier.Size():], []byte("The handover of leader epoch"))
-		m = append(m, metric{"incomplete handovers, logged", float64(incomplete)})
+		m = append(m, metric{"incomplete handovers, log lines", float64(incomplete - earlier)})
 	}
 	started, err := r.rejoin(ctx)
 	return append(m, started...), err
+}
+
+// incompleteHandovers counts the warnings of all nodes: the old leader, the successor or both log one.
+func (r *referenceRun) incompleteHandovers() (count int, err error) {
+	for _, n := range r.c.nodes {
+		log, err := os.ReadFile(n.log)
+		if err != nil {
+			return 0, err
+		}
+		count += bytes.Count(log, []byte("The handover of leader epoch"))
+	}
+	return count, nil
 }
 
 func (r *referenceRun) kill(ctx context.Context) (metrics, error) {
