@@ -17,6 +17,8 @@ const (
 	maxWaves    = 64
 	// waveTimeout ends the waves for a broker that does not apply one, for example because its disk has stalled.
 	waveTimeout = 3 * time.Second
+	// wavesLimit bounds all waves together. Until they end, a proposed ISR that includes the broker is rejected.
+	wavesLimit = 15 * time.Second
 )
 
 // shutdownWave is the latest wave of a broker; zero if none is in progress. A new controller continues from the image.
@@ -24,6 +26,7 @@ type shutdownWave struct {
 	size  int
 	last  model.Offset // of its records
 	began time.Time
+	limit time.Time // of all waves
 }
 
 func (w shutdownWave) inProgress() bool { return w.size > 0 }
@@ -44,15 +47,15 @@ func (c *Core) leaveInWaves(t *step, s *session, d departure) {
 		return
 	}
 	led, _ := memberships(t.img, d)
-	size := s.wave.size
+	size, limit := s.wave.size, s.wave.limit
 	if size == 0 {
-		size = c.waveSize(t.img, d.id, len(led))
+		size, limit = c.waveSize(t.img, d.id, len(led)), t.env.Now.Add(wavesLimit)
 	}
-	if size == 0 || len(led) == 0 || pending {
+	if size == 0 || len(led) == 0 || pending || !t.env.Now.Before(limit) {
 		s.wave = shutdownWave{}
 		c.shrinkISRs(t, d)
 		return
 	}
 	c.leave(t, d, led[:min(size, len(led))])
-	s.wave = shutdownWave{size: size, last: t.offset() - 1, began: t.env.Now}
+	s.wave = shutdownWave{size: size, last: t.offset() - 1, began: t.env.Now, limit: limit}
 }

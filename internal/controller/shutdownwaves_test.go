@@ -70,6 +70,12 @@ func TestInterruptedShutdownWaves(t *testing.T) {
 	}{
 		"the wave is never applied": {func(s *story) { s.now = s.now.Add(waveTimeout) }, 0},
 		"the broker crashes":        {func(s *story) { s.take(s.core.ProcessGone(1, s.env())) }, 0},
+		"the waves take too long": {func(s *story) {
+			s.now = s.now.Add(wavesLimit)
+			s.core.Touch(2, s.epoch(2), s.now)
+			s.core.Touch(3, s.epoch(3), s.now)
+			s.requestShutdown(1, s.img.Offset)
+		}, 0},
 		"controller failover": {func(s *story) {
 			s.core = New(s.cfg)
 			s.take(s.core.Activate(s.img, 2, s.env()))
