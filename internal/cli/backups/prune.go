@@ -36,7 +36,8 @@ func newPrune(env command.Env) *cobra.Command {
 	limits.add(c)
 	c.Flags().IntVar(&keep.Last, "keep-last", 0, "keep this many of the newest complete backups")
 	c.Flags().Var((*flags.Duration)(&keep.Within), "keep-within", "keep the backups of this period before the newest one, such as 30d")
-	c.Flags().Var((*flags.Duration)(&keep.Grace), "grace", "longest pause of a running backup; use 0s only if none runs")
+	c.Flags().Var((*flags.Duration)(&keep.Grace), "grace",
+		"treat a backup as running for this long after its last write; use 0s only if none runs")
 	c.Flags().BoolVar(&keep.DeleteLastCopies, "delete-last-copies", false, "also delete the last copies of deleted or emptied partitions")
 	c.Flags().Var((*flags.Duration)(&keep.LastCopiesWithin), "keep-last-copies-within",
 		"age limit for the last copies of deleted or emptied partitions, such as 90d (default: none)")

@@ -43,7 +43,7 @@ func newRestore(env command.Env) *cobra.Command {
 			"target topic must be missing, empty or recovered from tiered storage, and its\n" +
 			"groups must have no members. The same command resumes an interrupted restore\n" +
 			"without duplicates.\n\n" +
-			"Groups get the offsets of the newest backup that lies within what is restored,\n" +
+			"If the newest records are left out, groups get the offsets of an earlier backup,\n" +
 			"so that they skip no input. Without such a backup, use --rewind-groups.\n\n" + objstore.LocationHelp,
 		Example: "  tidemark backup restore ./backups --topic greetings \\\n" +
 			"    --rename greetings=greetings-restored --skip groups --dry-run"}
