@@ -38,7 +38,7 @@ type Quorum interface {
 type Config struct {
 	Core   controller.Config
 	Quorum Quorum
-	// DescribeQuorum shows when each node was last heard from. Only maintenance mode needs it.
+	// DescribeQuorum shows the voters, and when each node was last heard from. Maintenance mode and UnregisterController need it.
 	DescribeQuorum func(context.Context) (quorum.Description, error)
 	// LogReadable is quorum.Node.LogReadable. Only a metadata repair needs it.
 	LogReadable func() bool

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
+	"tidemark/internal/quorum"
 )
 
 const (
@@ -41,7 +42,7 @@ func (c *Controller) Submit(ctx context.Context, req any) (resp any, err error) 
 		}
 		return resp, err
 	case *controller.UnregisterController:
-		r.IsVoter = slices.ContainsFunc(c.cfg.Quorum.Image().Voters, func(v metadata.Voter) bool { return v.ID == r.Controller })
+		r.IsVoter, err = c.isVoter(ctx, r.Controller)
 	case *controller.IncrementalAlterConfigs:
 		set := c.newConfigSet()
 		for _, res := range r.Resources {
@@ -63,6 +64,18 @@ func (c *Controller) Submit(ctx context.Context, req any) (resp any, err error) 
 		return nil, err
 	}
 	return c.enqueue(ctx, req)
+}
+
+// isVoter queries the quorum if the metadata lists no voters, as at kraft.version 0.
+func (c *Controller) isVoter(ctx context.Context, id model.BrokerID) (bool, error) {
+	if voters := c.cfg.Quorum.Image().Voters; len(voters) > 0 {
+		return slices.ContainsFunc(voters, func(v metadata.Voter) bool { return v.ID == id }), nil
+	}
+	d, err := c.cfg.DescribeQuorum(ctx)
+	if err != nil {
+		return false, ErrNotController
+	}
+	return slices.ContainsFunc(d.Voters, func(v quorum.ReplicaState) bool { return v.ID == id }), nil
 }
 
 // configSet collects the placement configs that a request sets.

@@ -1,11 +1,13 @@
 package active
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
 	"tidemark/internal/record"
 )
 
@@ -18,7 +20,9 @@ func TestVoterIsUnregisteredOnlyAfterItsRemoval(t *testing.T) {
 			}
 		}
 		want := func(code controller.Code, voters ...metadata.Voter) {
-			commit(metadata.ControlBatch([]metadata.Control{&metadata.KRaftVoters{Voters: voters}}, 1))
+			if len(voters) > 0 {
+				commit(metadata.ControlBatch([]metadata.Control{&metadata.KRaftVoters{Voters: voters}}, 1))
+			}
 			out, err := r.c.Submit(r.Context(), &controller.UnregisterController{Controller: 2})
 			gone := r.log.Image().Controllers[2] == nil
 			if err != nil || out.(*controller.UnregisterControllerResponse).Code != code || gone != (code == controller.OK) {
@@ -31,6 +35,10 @@ func TestVoterIsUnregisteredOnlyAfterItsRemoval(t *testing.T) {
 			&metadata.RegisterControllerRecord{ControllerID: 2}}, 33, 1))
 		r.log.lead(2)
 		synctest.Wait()
+		r.c.cfg.DescribeQuorum = func(context.Context) (quorum.Description, error) {
+			return quorum.Description{Voters: []quorum.ReplicaState{{ID: 1}, {ID: 2}}}, nil
+		}
+		want(controller.InvalidRequest) // the log of a static quorum has no voter set
 		want(controller.InvalidRequest, metadata.Voter{ID: 1}, metadata.Voter{ID: 2})
 		want(controller.OK, metadata.Voter{ID: 1})
 	})
