@@ -151,15 +151,19 @@ func hostsOf(text string) hosts {
 // naming returns the ACLs that name the query's operation, or all operations, for its host: literal ones first, by name.
 func (g *grants) naming(q *Query) (out []*ACL) {
 	for _, m := range [...]immutable.Map[string, []rule]{g.literal, g.prefixed} {
-		for _, rules := range m.All() {
-			for _, r := range rules {
+		names := make([]string, 0, m.Len())
+		for name := range m.All() {
+			names = append(names, name)
+		}
+		slices.Sort(names)
+		for _, name := range names {
+			for _, r := range m.Get(name) {
 				if (r.acl.Operation == q.Operation || r.acl.Operation == AllOperations) && r.host.has(q.Host) {
 					out = append(out, r.acl)
 				}
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b *ACL) int { return cmp.Or(cmp.Compare(a.Pattern, b.Pattern), a.Compare(*b)) })
 	return out
 }
 
