@@ -135,7 +135,8 @@ func start(t *testing.T, seed uint64, more ...string) *runner {
 		"log.dirs=" + dir, "log.cleaner.dedupe.buffer.size=4194304",
 		"default.replication.factor=1", "min.insync.replicas=1", "offsets.topic.replication.factor=1",
 	}, slices.Concat(settings, more)...)
-	c := cluster.New(t, cluster.Options{Nodes: 1, Settings: slices.Concat(settings, more)})
+	kafkaThreadDefaults := []string{"GOMAXPROCS=2"}
+	c := cluster.New(t, cluster.Options{Nodes: 1, Settings: slices.Concat(settings, more), Env: kafkaThreadDefaults})
 	c.Expect(`produce with acks=0: .*corrupt`) // the trace sends corrupt batches
 	node := apachekafka.StartBroker(t, c.ClusterID, strings.Join(lines, "\n")+"\n")
 	r := &runner{
