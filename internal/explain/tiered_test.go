@@ -37,6 +37,7 @@ func TestTieredStorage(t *testing.T) {
 			"brokers 1 and 2"},
 		{"marker", fault(report.TierCheck, "ownership", time.Minute, hours), "TIER_FOREIGN_STORE store s3://b warning", "tiered recover"},
 		{"archive", fault(report.TierRead, "archived", 0, hours), "TIER_READS_FAILING store s3://b critical", "is archived"},
+		{"audited archive", fault(report.TierCheck, "archived", 0, hours), "TIER_OBJECT_LOST store s3://b critical", "is archived"},
 		{"disagreement", fault(report.TierCheck, "agreement", time.Minute, hours), "TIER_FOREIGN_STORE store s3://b warning", "majority"},
 		{"clone", fault(report.TierCheck, "second-writer", 0, hours), "TIER_SECOND_WRITER store s3://b critical", "a clone"},
 		{"conflict", fault(report.TierCheck, "conflict", 0, hours), "TIER_HISTORY_CONFLICT store s3://b critical", "two histories"},
