@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/cli/acls"
 	"tidemark/internal/cli/backups"
 	"tidemark/internal/cli/brokers"
+	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/cluster"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/configs"
@@ -59,13 +60,13 @@ func Execute(ctx context.Context, env command.Env, args []string) error {
 	root.SetOut(env.Out)
 	root.SetErr(env.Err)
 	root.SetIn(env.In)
-	err := checkCommandPath(root, args)
+	ran, err := root, checkCommandPath(root, args)
 	if err == nil {
-		err = root.ExecuteContext(command.WithEnv(ctx, env))
+		ran, err = root.ExecuteContextC(command.WithEnv(ctx, env))
 	}
 	var told command.ReportedError
 	if err != nil && !errors.As(err, &told) {
-		fmt.Fprintln(env.Err, "tidemark:", err)
+		fmt.Fprintln(env.Err, "tidemark:", client.ConnectHints(ran, err.Error()))
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 var synonyms = [][]string{{"create", "add"}, {"describe", "status", "show"}}
 
 // topicReports are the read-only commands whose --topic may be an argument.
-var topicReports = []string{"events", "explain", "partitions", "replicas"}
+var topicReports = []string{"events", "explain", "partitions", "replicas", "what-if"}
 
 // acceptSynonyms makes a form that one command has work in its siblings. Help and the manual show none of these.
 func acceptSynonyms(c *cobra.Command) {

@@ -29,6 +29,8 @@ func TestSiblingsAcceptTheSameForms(t *testing.T) {
 		{"durability --topic guessed", 0, "START-CAUSE"},
 		{"partitions guessed", 0, "guessed"},
 		{"replicas never-created", 1, "never-created"},
+		{"what-if guessed", 0, "guessed"},
+		{"groups describe never-joined", 1, "run tidemark groups list --bootstrap-server " + n.broker},
 		{"partitions recreat", 2, "did you mean recreate?"},
 		{"events a --topic b", 2, "at most one topic"},
 		{"perf produce never-created", 1, "tidemark topics create --bootstrap-server " + n.broker},
