@@ -18,7 +18,7 @@ type Baseline struct {
 	// Before and After are bytes per second.
 	Before int64 `json:"before"`
 	After  int64 `json:"after"`
-	// OfPeers means that Before is the load of the next busiest broker, because no time without delays was known.
+	// OfPeers means that Before is the load of the next busiest broker, because no load without delays was known.
 	OfPeers bool `json:"ofPeers,omitempty"`
 }
 
@@ -66,7 +66,7 @@ func (q *inquiry) isUnexplainedLag(f *draft) bool {
 func (q *inquiry) newOverload(id model.BrokerID, resource Resource, t health.Throughput, onset int) overload {
 	b := Baseline{Broker: id, Resource: resource, Since: cmp.Or(q.secondsAgo(onset), q.At), Before: int64(usualRate(t)),
 		After: int64(t.Now)}
-	if !t.BeforeKnown {
+	if !t.Proven() && t.Peers > 0 {
 		b.Before, b.OfPeers = int64(t.Peers), true
 	}
 	return overload{id, resource, t, onset, b}

@@ -63,6 +63,9 @@ func TestOverloadStaysTheCause(t *testing.T) {
 		"the load has fallen": {func(e *Evidence) { stopped(e); carries(e, 300, 300, report.Produced, 622) }, "REPLICAS_BEHIND broker 3"},
 		"another broker's disk": {func(e *Evidence) { e.copiesTo(3, 300, 400, replicastate.CauseSlowDiskFollower) },
 			"FOLLOWER_DISK_SLOW broker 3: capacity disk"},
+		"only its controller is slow": {func(e *Evidence) {
+			e.Nodes[1].ControllerLatency = &report.ControllerLatency{Requests: 40, CommitMs: 900}
+		}, producer},
 		"the cluster copes": {func(*Evidence) {}, ""},
 	} {
 		e := observedCluster()
@@ -84,8 +87,13 @@ func TestRebuildIsNoNetworkFault(t *testing.T) {
 		state  func(*Evidence)
 		want   string
 	}{
-		"after a restart":           {9000, restarted, rebuild},
-		"the full link drops":       {9000, func(e *Evidence) { restarted(e); e.link(3, anyNode, "", lossy) }, rebuild},
+		"after a restart":     {9000, restarted, rebuild},
+		"the full link drops": {9000, func(e *Evidence) { restarted(e); e.link(3, anyNode, "", lossy) }, rebuild},
+		"its downtime is no baseline": {9000, func(e *Evidence) {
+			restarted(e)
+			e.link(3, anyNode, "", lossy)
+			e.carries(3, 0, 900, flow(report.Produced, "t", 900, 22))
+		}, rebuild},
 		"it falls behind":           {50, restarted, network},
 		"it left without a restart": {9000, func(*Evidence) {}, network},
 	} {

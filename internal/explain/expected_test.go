@@ -163,3 +163,18 @@ func TestTruncationAfterAnElectionIsNoIncident(t *testing.T) {
 		}
 	}
 }
+
+func TestRedirectsAfterPlannedMovesAreNoHarm(t *testing.T) {
+	for _, c := range []struct {
+		active int
+		ago    time.Duration
+		alerts bool
+	}{{4, 5 * time.Second, false}, {15, 5 * time.Second, true}, {4, time.Minute, true}} {
+		e := observedCluster()
+		e.fails(3, "Produce", "NOT_LEADER_OR_FOLLOWER", "t", 15).Active = c.active
+		e.Changes = []Change{{At: e.At.Add(-c.ago), Of: OfAllBrokers, Setting: placement.MaintenanceKey(3)}}
+		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
+			t.Errorf("%+v: %s", c, a.Sentence)
+		}
+	}
+}

@@ -54,10 +54,10 @@ func findCauses(q *inquiry) {
 	}
 }
 
-// isOnFullLink reports whether an overload accounts for lost packets or probes, or for a lagging follower.
+// isOnFullLink reports whether an overload accounts for lost packets or probes, a lagging follower or a slow controller.
 func (q *inquiry) isOnFullLink(f draft) bool {
 	f.Cause.Resource = OnLink
-	if q.isUnexplainedLag(&f) {
+	if q.isUnexplainedLag(&f) || f.Code == CodeControllerSlow {
 		return len(q.heldOverloads(&f)) > 0
 	}
 	return f.stillFlows && q.onsetOf(f.waitedFor()) > 0 && len(q.overloadsBehind(&f, f.waitedFor())) > 0
@@ -118,7 +118,8 @@ func (q *inquiry) overloadsBehind(f *draft, affected []model.BrokerID) (out []ov
 		t, measured := q.throughputOf(id, onset, affected)
 		// A leader carries more than its followers, but their disks write the same.
 		sameWrites, guessed := resource == OnDisk && t.Peers > 0, f.Code == CodeRequestsSlow
-		otherwiseExplained := !t.Proven() && (sameWrites || guessed || len(q.settingsOnPath(f)) > 0)
+		wasOffline := slices.ContainsFunc(q.symptoms, func(s *symptom) bool { return s.replica == id && q.isRebuilding(s) })
+		otherwiseExplained := !t.Proven() && (sameWrites || wasOffline || guessed || len(q.settingsOnPath(f)) > 0)
 		if measured && !q.isSlowerThanPeers(id) && t.Overloaded() && !otherwiseExplained {
 			out = append(out, q.newOverload(id, resource, t, onset))
 		}

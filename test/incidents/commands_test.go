@@ -60,7 +60,7 @@ var withoutRemedy = strings.Fields(`BrokerDemoted BrokerProbation ClientErrors C
 	ErrorStorm GroupFallsBehind GroupRebalancing GroupStalled LinkLimited MetadataStorm MetadataUnreadable MinRacksRelaxed MirrorDiffers
 	MirrorFenced MirrorGap MirrorLagging MirrorLateWrites MirrorPromotion MirrorStopped MirrorSync ProducerIDChurn RecordsLost
 	RegistrationRejected ReplicasDiffer RequestsSlow SegmentsRemoved ShareDeadLetters ShareStalled ShareState StateMemoryFull
-	StrayReplicas TierDisabling TierDiverged TopicDeleted UnexplainedHarm CrossRackReads NoController RecordsDamaged`)
+	StrayReplicas TierDisabling TierDiverged TopicDeleted UnexplainedHarm CrossRackReads NoController RecordsDamaged MirrorNotReady`)
 
 // commandHelpers are the functions that set a command for codes that they do not name.
 var commandHelpers = map[string][]string{
