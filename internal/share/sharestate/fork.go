@@ -2,6 +2,7 @@ package sharestate
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -63,11 +64,16 @@ func (e entry) belowFork(f Fork) (_ entry, changed bool) {
 		b.Last = min(b.Last, f.Offset-1)
 		below = append(below, b)
 		if b.State == Acknowledged || b.State == Archived {
-			e.Complete += int32(b.Last - b.First + 1)
+			e.Complete = addCount(e.Complete, b.Last-b.First+1)
 		}
 	}
 	e.Batches, e.LeaderEpoch, e.fence = below, f.Epoch, max(e.fence, f.Epoch)
 	return e, true
+}
+
+// addCount saturates, because an archived gap of a compacted log can have more offsets than the stored count.
+func addCount(count int32, offsets model.Offset) int32 {
+	return int32(min(max(model.Offset(count)+offsets, 0), math.MaxInt32))
 }
 
 // withoutLostRecords ends the state where the reader's log differs from the one that it describes. State without
@@ -91,7 +97,7 @@ func (e entry) pastFinished() entry {
 		if b.First != e.Start || !finished {
 			break
 		}
-		e.Start, e.Complete = b.Last+1, max(e.Complete-int32(b.Last-b.First+1), 0)
+		e.Start, e.Complete = b.Last+1, addCount(e.Complete, -(b.Last-b.First+1))
 	}
 	return e
 }
