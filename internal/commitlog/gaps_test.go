@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"tidemark/internal/model"
 	"tidemark/internal/record"
@@ -142,5 +143,42 @@ func TestLogThatStartsAfterAWideGap(t *testing.T) {
 		if _, to := l.RemovedWhileClosed(); to > 0 || contents(t, l) != "3000000000-3000000001@0" {
 			t.Errorf("start record %v: the log has %q, and lacks the offsets below %d", startRecord, contents(t, l), to)
 		}
+	}
+}
+
+func TestEmptyFirstSegment(t *testing.T) {
+	const first = 3e9
+	mem := newMem(t)
+	o := memOptions(mem)
+	o.RecordStart, o.Config.Retention = true, time.Hour
+	var powerLosses []*vfs.Mem
+	o.FS = vfs.NewFaulty(mem, func(vfs.Op) error {
+		powerLosses = append(powerLosses, mem.CrashClone(50, uint64(len(powerLosses))))
+		return nil
+	})
+	l := open(t, o)
+	written := time.UnixMilli(must2(l.active().modified()))
+	offsets := []model.Offset{first, first + 1, 2 * first}
+	for _, at := range offsets {
+		must2(l.Append(batch(at, 0, 1, written.Add(time.Hour).UnixMilli(), 10)))
+	}
+	for _, o.FS = range powerLosses { // each leaves a prefix
+		left := open(t, o)
+		wantHealthy(t, left, slices.DeleteFunc(slices.Clone(offsets), func(at model.Offset) bool { return at >= left.End() }))
+	}
+
+	must(t, mem.MkdirAll(o.Dir+".future"))
+	must(t, l.NewMirror(o.Dir+".future").Switch(Relocation{Dir: o.Dir + ".moved", Trash: o.Dir + ".trash", MaxBacklog: 1 << 20,
+		Admit: func(int64) error { return nil }}))
+	o.FS, o.Dir = mem, l.Dir()
+	l = open(t, o)
+	must2(l.ApplyRetention(written, l.End()))
+	wantHealthy(t, l, offsets)
+	if at, _, _, _, err := l.OffsetForTimestamp(0, l.End()); err != nil || at != first {
+		t.Errorf("the earliest timestamp is at offset %d: %v", at, err)
+	}
+	must2(l.ApplyRetention(written.Add(90*time.Minute), l.End())) // as in Kafka, it expires by the age of its file
+	if _, to := open(t, o).RemovedWhileClosed(); to > 0 || l.Start() != first {
+		t.Errorf("after retention, the log starts at %d, and lacks the offsets below %d", l.Start(), to)
 	}
 }

@@ -30,6 +30,17 @@ func (w *world) remote(log *fakeLog, changes ...func(*Config)) *broker {
 	return b
 }
 
+// A log that was once compacted can begin with one.
+func TestEmptySegmentIsUploadedAndSkipped(t *testing.T) {
+	story(t, func(w *world) {
+		b := w.remote(newLog(true).add(2, 10, func(off model.Offset, _ *record.Builder) bool { return off >= 10 }))
+		w.wantStored(0, 10)
+		if out, err := b.fetch(time.Minute, 0, 1); err != nil || out.Next != 11 {
+			t.Errorf("read up to %d, %v", out.Next, err)
+		}
+	})
+}
+
 func TestConcurrentColdReadsShareThreeRoundTrips(t *testing.T) {
 	story(t, func(w *world) {
 		b := w.remote(newLog(true).add(1, 10))
