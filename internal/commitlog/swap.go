@@ -34,8 +34,12 @@ func (l *Log) replace(c *compaction, group []*segment, out cleanOutput) error {
 		out.discard()
 		return err
 	}
-	for _, w := range slices.Backward(out) {
-		if err := w.renameToSwap(); err != nil {
+	for i, w := range slices.Backward(out) {
+		err := w.renameToSwap()
+		if err == nil && i > 0 { // the first must not become durable without the others
+			err = l.fs.SyncDir(l.Dir())
+		}
+		if err != nil {
 			out.discard()
 			return ioError(err)
 		}

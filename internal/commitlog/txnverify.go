@@ -38,15 +38,28 @@ const lockedScanBytes = 64 << 10
 func (l *Log) scanAborts(s *segment, x extent) (*abortScan, error) {
 	c := &abortScan{l: l, s: s, from: resumeAt{at: s.base},
 		aborts: map[model.Offset]abortMarker{}, lastMarker: map[model.ProducerID]model.Offset{}}
-	compacted := l.config.Load().Compact || s.base < l.Compaction().Cleaned
 	var err error
-	if c.open, err = l.openTransactions(l.segments(), s.base); err == nil && compacted {
+	if c.open, err = l.openTransactions(l.segments(), s.base); err == nil && l.lacksFirstBatch(c.open) {
 		err = l.dropCompactedTxns(c.open, s.base)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return c, c.advance(x)
+}
+
+// lacksFirstBatch reports whether compaction or retention has removed the first batch of an open transaction. The cleanup
+// policy does not show that, because it may have changed. A transaction can have other batches in a remote range.
+func (l *Log) lacksFirstBatch(open *openTxns) bool {
+	if l.HasRemoteRange() {
+		return false
+	}
+	for _, first := range open.first {
+		if next, _ := l.OverGap(first); next > first || first < l.Start() { // an unreadable batch counts as present
+			return true
+		}
+	}
+	return false
 }
 
 // dropCompactedTxns corrects the transactions that are open at the segment base off. A producer

@@ -267,7 +267,7 @@ func TestScrubBetweenMarkerAndIndexEntry(t *testing.T) {
 	x.wantKeys(nil)
 }
 
-// Transactions span segments, compaction removes their records, and kills lose the cleaner's checkpoint.
+// Transactions span segments, compaction removes their records, kills lose the cleaner's checkpoint, and the policy can change.
 func TestHealthyIndexesOfACompactedLogAreKept(t *testing.T) {
 	for seed := range uint64(12) {
 		x, rng, now := newTxnLog(t), rand.New(rand.NewPCG(seed, 0)), time.UnixMilli(1_000_000)
@@ -288,6 +288,7 @@ func TestHealthyIndexesOfACompactedLogAreKept(t *testing.T) {
 			_, err := x.Compact(CompactOptions{Bound: x.table.LastStable(x.End()), Now: now})
 			must(t, err)
 			must(t, x.Flush(x.End()))
+			x.o.Config.Compact = seed%2 == 0
 			x.restart(false, []string{txnSumsFile}[:rng.IntN(2)]...)
 			if x.scrub(); len(x.rebuilt) > 0 {
 				t.Fatalf("seed %d: rebuilt %q", seed, x.rebuilt)
