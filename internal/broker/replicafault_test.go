@@ -140,3 +140,21 @@ func TestNewReplicaDoesNotAdoptAnotherTopicsDirectory(t *testing.T) {
 		}
 	})
 }
+
+func TestNameThatIsTooLongStopsOnlyItsReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, vfs.NewFaulty(vfs.NewMem(), func(op vfs.Op) error {
+			if strings.Contains(op.Name, "long-0") {
+				return syscall.ENAMETOOLONG
+			}
+			return nil
+		}), 1, nil)
+		defer n.Broker.Close(false, 0)
+		n.apply(t, true, append(cluster(), topic("long"), part("long", 0, 1, 1))...)
+		n.wantOfflineAlone(t, tpOf("long", 0), "too long")
+		n.apply(t, false, &metadata.RemoveTopicRecord{TopicID: topicID("long")})
+		if s := n.LogDirs()[0]; s.Err != nil || s.Failed != nil {
+			t.Errorf("after the deletion, the directory has the error %v, and the failed replicas %v", s.Err, s.Failed)
+		}
+	})
+}

@@ -169,8 +169,11 @@ func (r *Replica) fail(err error) {
 
 // isFileSystemError tells the errors of system calls from those that the log's contents or state have caused.
 func isFileSystemError(err error) bool {
-	var errno syscall.Errno
-	return errors.As(err, &errno) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrShortWrite)
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		// These reject the arguments of one call, and would do so on every broker.
+		return errno != syscall.ENAMETOOLONG && errno != syscall.EINVAL && errno != syscall.EBADF
+	}
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrShortWrite)
 }
 
 // readFailed is commitlog.Options.OnReadError.

@@ -266,11 +266,14 @@ func (ds *Dirs) Place(named model.DirectoryID, o partition.Options) (*Replica, e
 	}
 	lost := ds.lostUpTo(named, o.TP)
 	r, err := ds.placeIn(d, o)
-	if err != nil {
-		if !errors.Is(err, ErrUnopened) {
-			d.fail(err)
-		}
+	switch {
+	case errors.Is(err, ErrUnopened):
 		return nil, err
+	case isFileSystemError(err):
+		d.fail(err)
+		return nil, err
+	case err != nil:
+		return nil, d.leaveUnopened(o, err)
 	}
 	ds.hosted.add(r)
 	if lost > r.P.LogEnd() {

@@ -96,7 +96,7 @@ func (ds *Dirs) releaseUnopened() {
 func (u *unopenedReplica) release() {
 	d := u.dir
 	if !errors.Is(u.err, errNameTaken) { // those files are another topic's
-		if err := d.setAside(u.tp); err != nil {
+		if err := d.setAside(u.tp); isFileSystemError(err) {
 			d.fail(err)
 		}
 	}
