@@ -49,6 +49,7 @@ func TestGeneratedKafkaHistories(t *testing.T) {
 		t.Fatal(err)
 	}
 	x := startGeneratedCluster(t, seed)
+	cluster.Run(t, "", "migrate", "prepare", "--yes", "--bootstrap-server", x.c.Bootstrap())
 	x.writeHistories()
 	x.each("read Apache Kafka", x.recordServed)
 
@@ -288,7 +289,10 @@ func wantHealthyLogs(t *testing.T, c *cluster.Cluster) {
 		_, body, err := c.Node(1).Get(path)
 		return errors.Join(err, json.Unmarshal([]byte(body), into))
 	}
-	err := retry(func(context.Context) error {
+	pace := time.NewTicker(300 * time.Millisecond)
+	defer pace.Stop()
+	err := wait.Try(healed, func() error {
+		<-pace.C
 		var d status.Durability
 		if err := get("/v1/durability", &d); err != nil || len(d.Topics) == 0 {
 			return fmt.Errorf("durability lists no topics: %v", err)

@@ -142,7 +142,8 @@ func (g *generatedTopic) transact() error {
 }
 
 func (g *generatedTopic) beginTxn(batches [][]*kgo.Record) error {
-	cl, err := kgo.NewClient(append(slices.Clone(g.producer.Opts()), kgo.TransactionalID(g.name), kgo.TransactionTimeout(15*time.Minute))...)
+	opts := append(slices.Clone(g.producer.Opts()), kgo.TransactionalID(g.name), kgo.TransactionTimeout(15*time.Minute))
+	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
 	}
@@ -207,7 +208,8 @@ func (g *generatedTopic) reassign() error {
 	g.note("replicas %v", g.replicas)
 	return retry(func(ctx context.Context) error {
 		// Kafka may never complete a reassignment that replaces another.
-		if running, err := g.admin.ListPartitionReassignments(ctx, kadm.TopicsSet{g.name: {0: {}}}); err != nil || len(running[g.name]) > 0 {
+		running, err := g.admin.ListPartitionReassignments(ctx, kadm.TopicsSet{g.name: {0: {}}})
+		if err != nil || len(running[g.name]) > 0 {
 			return fmt.Errorf("the previous reassignment is running: %v, %v", running, err)
 		}
 		res, err := g.admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{g.name: {0: g.replicas}})
