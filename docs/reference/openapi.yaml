@@ -1170,6 +1170,8 @@ components:
           type: integer
         broker:
           type: integer
+        ofPeers:
+          type: boolean
         resource:
           type: string
         since:

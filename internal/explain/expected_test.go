@@ -176,5 +176,9 @@ func TestRedirectsAfterPlannedMovesAreNoHarm(t *testing.T) {
 		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
 			t.Errorf("%+v: %s", c, a.Sentence)
 		}
+		e.Changes, e.Others = nil, []Change{{At: e.At.Add(-c.ago), Of: OfTopicNamed("t"), Kind: report.ReassignmentStarted}}
+		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
+			t.Errorf("%+v, after a reassignment: %s", c, a.Sentence)
+		}
 	}
 }
