@@ -153,12 +153,8 @@ func (p *Partition) valid(payload []byte, a Append, set *Settings, now time.Time
 // applies to the first batch only.
 func (p *Partition) appendRun(data []byte, run []LeaderBatch, a Append, now time.Time) int {
 	first := &run[0]
-	if p.suspended.Load() { // appendMu may be held by a write to a stalled disk
-		first.Err = p.errSuspended()
-		return 1
-	}
-	if p.sealed.Load() { // rejected writers must not keep appendMu from the role change
-		first.Err = p.errSealed()
+	if block := p.earlyBlock(); block != notBlocked {
+		first.Err = p.blockError(block)
 		return 1
 	}
 	p.appendMu.Lock()
@@ -276,11 +272,8 @@ func (p *Partition) admitAppend(b record.Batch, a Append) (producer.Verdict, sta
 		return producer.Verdict{}, stamp{}, err
 	}
 	at := stamp{base: p.mu.leo, epoch: core.Epoch()}
-	if p.sealed.Load() {
-		return producer.Verdict{}, at, p.errSealed()
-	}
-	if p.mu.mirror != nil {
-		return producer.Verdict{}, at, p.readOnlyLocked()
+	if block := p.appendBlockLocked(); block != notBlocked {
+		return producer.Verdict{}, at, p.blockError(block)
 	}
 	if a.AcksAll && !core.AdmitsAcksAll() {
 		return producer.Verdict{}, at, p.notEnoughReplicasLocked(core)
@@ -291,9 +284,8 @@ func (p *Partition) admitAppend(b record.Batch, a Append) (producer.Verdict, sta
 		}
 	}
 	v, err := p.mu.producers.CheckGuarded(b, a.Origin, a.Guard)
-	// The retry of a batch that is in the log still succeeds, because the other cluster gets that batch.
-	if p.mu.fence != "" && !b.Control() && !v.Duplicate {
-		return producer.Verdict{}, at, fmt.Errorf("%s: %w", p.tp, ErrFenced)
+	if block := p.batchBlockLocked(b, v); block != notBlocked {
+		return producer.Verdict{}, at, p.blockError(block)
 	}
 	if errors.Is(err, producer.ErrOutOfOrderSequence) && p.cameFromSourceLocked(b) {
 		err = fmt.Errorf("%w: %w", ErrSourceProducer, err)

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"fmt"
 	"slices"
 
 	"tidemark/internal/handover"
@@ -20,10 +19,6 @@ type handedOver struct {
 // Seal rejects the leader's appends with ErrNotLeader until this replica has its next role. It does not wait for an
 // append in progress.
 func (p *Partition) Seal() { p.sealed.Store(true) }
-
-func (p *Partition) errSealed() error {
-	return fmt.Errorf("%s: another leader has been elected: %w", p.tp, ErrNotLeader)
-}
 
 // Writing reports whether a role change would have to wait for the disk.
 func (p *Partition) Writing() bool {

@@ -79,14 +79,6 @@ func (p *Partition) mayDiscard(off model.Offset) bool {
 	return p.mu.mirror.Rebuilds || t.From <= off && off < t.To && end <= t.To && p.log.EpochAt(end-1) == t.LastEpoch
 }
 
-func (p *Partition) readOnlyLocked() error {
-	err := ErrPromoting
-	if p.mu.mirror.Copies {
-		err = ErrReadOnly
-	}
-	return fmt.Errorf("%s belongs to the cluster mirror %s: %w", p.tp, p.mu.mirror.Mirror, err)
-}
-
 // mirrorEpochs responds as if the local leader epoch began at the log end, as it does on an ordinary leader.
 // A follower or a consumer may know a later epoch of the source than this log has.
 type mirrorEpochs Partition

@@ -169,8 +169,8 @@ func (p *Partition) DeleteRecords(before model.Offset) (Deleted, error) {
 	defer p.appendMu.Unlock()
 	p.mu.Lock()
 	core, err := p.leaderLocked(model.NoLeaderEpoch)
-	if err == nil && p.mu.mirror != nil {
-		err = p.readOnlyLocked()
+	if err == nil {
+		err = p.blockError(p.mirrorBlockLocked())
 	}
 	p.mu.Unlock()
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 //	leading   -> leading (a later epoch), following, idle, offline
 //	following -> leading, following (a later epoch), idle, offline
 //	offline   -> nothing                     // invariant 5
+//
+// A leader can still reject writes; see writeBlock.
 type role interface{ leaderEpoch() model.LeaderEpoch }
 
 type (
@@ -302,7 +304,7 @@ func (p *Partition) fenceLocked(current model.LeaderEpoch) error {
 		return fmt.Errorf("%s is neither leader nor follower: %w", p.tp, ErrNotLeader)
 	}
 	if p.suspended.Load() {
-		return p.errSuspended()
+		return p.blockError(blockSuspended)
 	}
 	have := p.mu.role.leaderEpoch()
 	switch {

@@ -1,7 +1,5 @@
 package partition
 
-import "fmt"
-
 // Suspend makes the replica reject clients and followers with ErrNotLeader, because its role is
 // known to be out of date. Requests that wait are lost. The role stays, and so does replication
 // from a leader. It does not wait for a stalled append. Call Perform afterwards.
@@ -30,7 +28,3 @@ func (p *Partition) Resume() {
 
 // Suspended reports whether Suspend is in effect.
 func (p *Partition) Suspended() bool { return p.suspended.Load() }
-
-func (p *Partition) errSuspended() error {
-	return fmt.Errorf("%s: this broker's metadata is out of date: %w", p.tp, ErrNotLeader)
-}

@@ -34,8 +34,8 @@ func (p *Partition) StartVerification(v producer.Verification) (g producer.Guard
 	if _, err := p.leaderLocked(model.NoLeaderEpoch); err != nil {
 		return 0, false, err
 	}
-	if p.mu.mirror != nil {
-		return 0, false, p.readOnlyLocked()
+	if block := p.mirrorBlockLocked(); block != notBlocked {
+		return 0, false, p.blockError(block)
 	}
 	if err := p.admitProducerLocked(v.ProducerID, v.Sequence, v.Owner); err != nil {
 		return 0, false, err
