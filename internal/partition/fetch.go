@@ -144,71 +144,92 @@ func (p *Partition) admitFetch(f *Fetch, res *Fetched) (limit model.Offset, err 
 		return 0, err
 	}
 	lead, leads := p.mu.role.(leading)
-	if !leads && (f.Replica >= 0 || !f.FromFollower) {
-		return 0, fmt.Errorf("%s: %w", p.tp, ErrNotLeader)
+	switch follower := f.Replica >= 0; {
+	case follower && leads:
+		return p.admitFollowerLocked(lead.core, f, res)
+	case !follower && (leads || f.FromFollower):
+		return p.admitConsumerLocked(leads, f, res)
 	}
+	return 0, fmt.Errorf("%s: %w", p.tp, ErrNotLeader)
+}
+
+// admitConsumerLocked limits a consumer to the committed records that its isolation level allows.
+func (p *Partition) admitConsumerLocked(leads bool, f *Fetch, res *Fetched) (limit model.Offset, err error) {
 	if !leads {
 		p.mu.consumedAt = p.now().Unix()
 	}
-	if f.Replica >= 0 {
-		if err := lead.core.Assigned(f.Replica); err != nil {
-			return 0, p.notAssigned(f, err)
-		}
+	res.Leads = leads
+	if err := p.checkPositionLocked(f, res); err != nil {
+		return 0, err
 	}
-	res.LogStart, res.LogEnd, res.Leads = p.log.LogStart(), p.mu.leo, leads
-	at := replica.FetchPosition{Offset: f.Offset, LastFetchedEpoch: f.LastFetchedEpoch}
-	switch v, div := replica.CheckDivergence(at, res.LogStart, p.mu.leo, p.epochsLocked()); v {
-	case replica.OutOfRange:
-		if f.Offset >= res.LogStart { // otherwise retention has passed it, and the logs may well agree
-			p.divergedLocked(f, p.mu.leo)
-		}
-		return 0, fmt.Errorf("%s: fetch at %d (epoch %d), log is [%d, %d): %w",
-			p.tp, f.Offset, f.LastFetchedEpoch, res.LogStart, p.mu.leo, ErrOffsetOutOfRange)
-	case replica.Diverges:
-		res.Diverging, res.Divergence = true, div
-		p.divergedLocked(f, div.End)
+	res.HW, res.LSO = p.HighWatermark(), p.LastStable()
+	if f.Isolation == ReadCommitted {
+		return res.LSO, nil
 	}
-	if f.Replica >= 0 && !res.Diverging && p.log.IsRemote(f.Offset) {
+	return res.HW, nil
+}
+
+// admitFollowerLocked takes a follower's acknowledgement, and lets it read to the log end unless it is throttled.
+func (p *Partition) admitFollowerLocked(core *replica.Leader, f *Fetch, res *Fetched) (limit model.Offset, err error) {
+	if err := core.Assigned(f.Replica); err != nil {
+		return 0, p.notAssigned(f, err)
+	}
+	res.Leads = true
+	if err := p.checkPositionLocked(f, res); err != nil {
+		return 0, err
+	}
+	if !res.Diverging && p.log.IsRemote(f.Offset) {
 		return 0, p.movedToTiered(f)
 	}
-	if f.Replica >= 0 && !res.Diverging && f.Acknowledge { // invariant 6
+	if !res.Diverging && f.Acknowledge { // invariant 6
 		from := replica.ReplicaFetch{Broker: f.Replica, Epoch: f.ReplicaEpoch, Offset: f.Offset, LogStart: f.LogStart, Report: f.Report}
-		eff, err := lead.core.Fetched(from, p.now())
+		eff, err := core.Fetched(from, p.now())
 		if err != nil {
 			p.refusedLocked(f, err)
 			return 0, fmt.Errorf("%s: %w: %w", p.tp, ErrNotLeader, err)
 		}
 		p.applyLocked(eff)
 		p.delays.observe(f.Replica, eff.Round)
-		p.lowWatermarkLocked(lead.core)
+		p.lowWatermarkLocked(core)
 		res.complaint = p.complainsLocked(f)
 	}
 	res.HW, res.LSO = p.HighWatermark(), p.LastStable()
-	if f.Replica >= 0 {
-		res.Compaction = p.leaderCompactionLocked(lead.core)
-		if p.mu.start.hasGap() {
-			res.LogStart = p.startForFollowerLocked(lead.core, f)
-			res.Gap = p.gapForFollowerLocked(f)
-		}
+	res.Compaction = p.leaderCompactionLocked(core)
+	if p.mu.start.hasGap() {
+		res.LogStart = p.startForFollowerLocked(core, f)
+		res.Gap = p.gapForFollowerLocked(f)
 	}
+	if p.throttledLocked(core, f) && !res.Diverging {
+		res.Withheld = true
+		return f.Offset, nil
+	}
+	limit, res.paced = p.mu.leo, p.isCopyLocked(core, f)
 	switch {
-	case f.Replica >= 0 && p.throttledLocked(lead.core, f) && !res.Diverging:
-		limit, res.Withheld = f.Offset, true
-	case f.Replica >= 0:
-		limit, res.paced = p.mu.leo, p.isCopyLocked(lead.core, f)
-		switch {
-		case f.readFrom() >= limit:
-		case !f.Pipelined:
-			lead.core.Served(f.Replica, p.now())
-		case f.hasRoom():
-			lead.core.ServedAhead(f.Replica, f.readFrom(), p.now())
-		}
-	case f.Isolation == ReadCommitted:
-		limit = res.LSO
-	default:
-		limit = res.HW
+	case f.readFrom() >= limit:
+	case !f.Pipelined:
+		core.Served(f.Replica, p.now())
+	case f.hasRoom():
+		core.ServedAhead(f.Replica, f.readFrom(), p.now())
 	}
 	return limit, nil
+}
+
+// checkPositionLocked rejects a fetch offset that is out of range, and reports the log's bounds and any divergence in res.
+func (p *Partition) checkPositionLocked(f *Fetch, res *Fetched) error {
+	res.LogStart, res.LogEnd = p.log.LogStart(), p.mu.leo
+	at := replica.FetchPosition{Offset: f.Offset, LastFetchedEpoch: f.LastFetchedEpoch}
+	switch v, div := replica.CheckDivergence(at, res.LogStart, p.mu.leo, p.epochsLocked()); v {
+	case replica.OutOfRange:
+		if f.Offset >= res.LogStart { // otherwise retention has passed it, and the logs may well agree
+			p.divergedLocked(f, p.mu.leo)
+		}
+		return fmt.Errorf("%s: fetch at %d (epoch %d), log is [%d, %d): %w",
+			p.tp, f.Offset, f.LastFetchedEpoch, res.LogStart, p.mu.leo, ErrOffsetOutOfRange)
+	case replica.Diverges:
+		res.Diverging, res.Divergence = true, div
+		p.divergedLocked(f, div.End)
+	}
+	return nil
 }
 
 func (p *Partition) movedToTiered(f *Fetch) error {
