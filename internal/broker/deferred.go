@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror/mirrorfetch"
 	"tidemark/internal/model"
+	"tidemark/internal/placement"
 )
 
 // A replica keeps its old role while it takes part in a handover, and then until its write in progress has ended. Apply goes
@@ -42,7 +43,7 @@ func (b *Broker) defers(h *hosted, prev, img *metadata.Image) bool {
 	}
 	d := &deferral{from: from, applied: prev.Offset}
 	inSync := slices.Contains(from.ISR, b.cfg.Self) || slices.Contains(to.ISR, b.cfg.Self) // others may not be fetching
-	if inSync && handover.Planned(img, from, to) && b.Suspension() == nil {
+	if inSync && placement.IsHandover(img, from, to) && b.Suspension() == nil {
 		d.handover = handover.Begin(b.cfg.Now())
 	} else if !b.awaitsDisk(h, d, to) {
 		return false
@@ -93,7 +94,7 @@ func (b *Broker) takeDue(img *metadata.Image) (changes []change, removed []*host
 		_, to, _ := img.PartitionByID(idOf(h.P)) // deleteReplicas has dropped those that no longer exist
 		mirror := isMirror(h, img)
 		if d.handover != nil {
-			outcome := h.P.HandOver(d.handover, to.Leader, !mirror && handover.Planned(img, d.from, to))
+			outcome := h.P.HandOver(d.handover, to.Leader, !mirror && placement.IsHandover(img, d.from, to))
 			perform(h.P)
 			if outcome == handover.Pending {
 				continue

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/handover"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/placement"
 )
 
 // crowdedBrokers each lead a third of the partitions.
@@ -47,7 +48,7 @@ func TestShutdownHandsOverInWaves(t *testing.T) {
 		}
 		led, _ := memberships(before, departure{id: 1})
 		for _, p := range led {
-			if _, to, _ := s.img.PartitionByID(p.id()); to.Leader != 1 && !handover.Planned(s.img, p.part(), to) {
+			if _, to, _ := s.img.PartitionByID(p.id()); to.Leader != 1 && !placement.IsHandover(s.img, p.part(), to) {
 				t.Fatalf("%s is not handed over: %+v", p.name(), to)
 			}
 		}

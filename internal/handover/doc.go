@@ -1,7 +1,7 @@
 // Package handover has the rules of a planned leader change. It is pure.
 //
-// The controller elects as for any other change. Each replica that finds the election Planned then keeps its old role a
-// little longer:
+// The controller elects as for any other change. Each replica that finds the election planned (placement.IsHandover) then
+// keeps its old role a little longer:
 //
 //	old leader                            followers, including the successor
 //	rejects new writes                    keep fetching in the old leader epoch

@@ -17,9 +17,9 @@ var rooms = []string{"api", "auth", "budget", "diagnosis", "tier", "mirror", "sh
 var sameLayer = map[string][]string{
 	"mask":     {"acl", "metadata"},
 	"effect":   {"metadata"},
-	"handover": {"metadata", "placement"},
+	"handover": {"metadata"},
 	"feature":  {"health", "metadata", "mirror", "placement"},
-	"producer": {}, "recovery": {"metadata"}, "placement": {"metadata", "health"}, "replica": {"health", "pipeline"},
+	"producer": {}, "recovery": {"metadata"}, "placement": {"handover", "metadata", "health"}, "replica": {"health", "pipeline"},
 	"controller": {"feature", "handover", "health", "metadata", "placement", "recovery", "quota", "acl", "mirror", "tier"},
 	"acl":        {"metadata"},
 	"group":      {"metadata", "mirror", "share/sharestate", "share/shareconfig"}, "share/shareconfig": {"metadata"},
@@ -155,7 +155,7 @@ func isSelector(n *ast.SelectorExpr, pkg string, names ...string) bool {
 func checkRoles(f *File) []Violation {
 	forbidden := map[string][]string{
 		"commitlog": {"replica"}, "replica": {"record", "commitlog"}, "quorum": {"partition"}, "observer": {"partition"},
-		"corehost": {"group", "txn"}, "logdir": {"metadata"},
+		"corehost": {"group", "txn"}, "logdir": {"metadata"}, "partition": {"placement"},
 	}
 	if f.Test {
 		return nil

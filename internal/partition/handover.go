@@ -35,7 +35,7 @@ func (p *Partition) AwaitWrite() {
 	defer p.appendMu.Unlock()
 }
 
-// HandOver advances this replica's part of a handover without blocking. planned is what handover.Planned returns for the
+// HandOver advances this replica's part of a handover without blocking. planned is what placement.IsHandover returns for the
 // newest metadata. Call Perform afterwards, and call it again until the outcome is not handover.Pending.
 func (p *Partition) HandOver(h *handover.Handover, successor model.BrokerID, planned bool) handover.Outcome {
 	if !p.sealed.Swap(true) && p.settings.Load().ThrottleLeader {

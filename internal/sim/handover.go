@@ -6,6 +6,7 @@ import (
 	"tidemark/internal/handover"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/placement"
 )
 
 // handoverSeeds is the bit of the seeds whose brokers support handovers.
@@ -27,7 +28,7 @@ type deferral struct {
 
 // handsOver reports whether h keeps its role although the metadata has changed to m.
 func (b *broker) handsOver(h *hosted, m *metadata.Partition) bool {
-	planned := h.state != nil && handover.Planned(b.img, h.state, m)
+	planned := h.state != nil && placement.IsHandover(b.img, h.state, m)
 	if h.deferred == nil {
 		if !planned || h.p.Suspended() {
 			return false
