@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"math"
 	"sync"
 	"sync/atomic"
 
@@ -41,26 +40,38 @@ func (h *handle) release() {
 // that hasn't been used since the last sweep is closed; it is opened again on
 // its next use.
 type Files struct {
-	max int
-
 	tailCache [tailCaches]tailCache
 	logs      atomic.Uint64 // that were opened
 
 	mu struct {
 		sync.Mutex
+		max  int
 		ring []*segment // those with an open file
 		hand int
 	}
 }
 
 // NewFiles returns a budget of max open files, at least 1.
-func NewFiles(max int) *Files { return &Files{max: max1(max)} }
+func NewFiles(max int) *Files {
+	c := new(Files)
+	c.resize(max)
+	return c
+}
 
-func max1(n int) int { return max(n, 1) }
+// resize changes the budget, and closes the files above it.
+func (c *Files) resize(n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.max = max(n, 1)
+	c.evictLocked(c.mu.max)
+}
 
 // SharedFiles is how many segment files the logs of a process hold open together, if
-// it may have so many descriptors: a quarter of a low limit, and about a tenth of a high one.
-func SharedFiles(nofile uint64) int { return int(min(nofile/4, 4096+nofile/10, math.MaxInt32)) }
+// it may have so many descriptors: a quarter, at most 4096.
+func SharedFiles(nofile uint64) int { return int(min(nofile/4, 4096)) }
+
+// ResizeSharedFiles replaces that number, for a process that has descriptors to spare.
+func ResizeSharedFiles(n int) { sharedFiles().resize(n) }
 
 var sharedFiles = sync.OnceValue(func() *Files {
 	var lim unix.Rlimit
@@ -84,7 +95,13 @@ func (c *Files) Open() int {
 func (c *Files) add(s *segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.mu.ring) >= c.max {
+	c.evictLocked(c.mu.max - 1)
+	s.slot = len(c.mu.ring)
+	c.mu.ring = append(c.mu.ring, s)
+}
+
+func (c *Files) evictLocked(keep int) {
+	for len(c.mu.ring) > keep {
 		if c.mu.hand >= len(c.mu.ring) {
 			c.mu.hand = 0
 		}
@@ -96,8 +113,6 @@ func (c *Files) add(s *segment) {
 		c.dropLocked(c.mu.hand)
 		v.dropHandle()
 	}
-	s.slot = len(c.mu.ring)
-	c.mu.ring = append(c.mu.ring, s)
 }
 
 // remove closes the segment's file, unless somebody else still reads it.

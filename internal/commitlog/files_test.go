@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"maps"
+	"slices"
 	"testing"
 
 	"tidemark/internal/model"
@@ -230,7 +231,7 @@ func TestMetaPropertiesOfZooKeeperMode(t *testing.T) {
 	}
 }
 
-func TestOpenSegmentsFollowTheDescriptorLimit(t *testing.T) {
+func TestOpenSegmentsFollowTheBudget(t *testing.T) {
 	opens := 0
 	o := memOptions(vfs.NewFaulty(newMem(t), func(op vfs.Op) error {
 		if op.Kind == vfs.OpOpen {
@@ -240,6 +241,7 @@ func TestOpenSegmentsFollowTheDescriptorLimit(t *testing.T) {
 	}))
 	l := open(t, o)
 	l.files = NewFiles(SharedFiles(65536))
+	l.files.resize(10_000)
 	active := make([]*segment, 10_000)
 	for i := range active {
 		active[i] = newSegment(&l.env, 0, l.now())
@@ -252,5 +254,9 @@ func TestOpenSegmentsFollowTheDescriptorLimit(t *testing.T) {
 	}
 	if opens != len(active) {
 		t.Errorf("%d opens for two uses of %d segments", opens, len(active))
+	}
+	l.files.resize(100)
+	if left := slices.DeleteFunc(active, func(s *segment) bool { return s.open.Load() == nil }); len(left) != 100 {
+		t.Errorf("%d files are open with a budget of 100", len(left))
 	}
 }

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"math"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -39,4 +41,29 @@ func divideDescriptors(nofile uint64) descriptorBudget {
 	s.nodes = max(left/4, 8)
 	s.clients = max(left-s.nodes, 8)
 	return s
+}
+
+// openSegments is how many segment files may stay open beside that many client connections. Segments borrow at most
+// half of the clients' unused share, which leaves the other half for a burst of connections.
+func (b descriptorBudget) openSegments(connections int) int {
+	borrowed := min(max(b.clients-connections, 0)/2, int(b.nofile/10))
+	return min(commitlog.SharedFiles(b.nofile)+borrowed, int(b.nofile/4))
+}
+
+// lendDescriptors keeps the cap of open segments current. It polls, because closing a file can block on a
+// stalled disk, and accepting a connection must not.
+func (n *Node) lendDescriptors(ctx context.Context) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for current := 0; ; {
+		if next := n.files.openSegments(n.clients.gate.Open()); next != current {
+			current = next
+			commitlog.ResizeSharedFiles(next)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
 }

@@ -282,6 +282,7 @@ func (n *Node) serve(ctx context.Context) error {
 		close(n.serving)
 		return nil
 	}
+	go n.lendDescriptors(ctx)
 	n.recordRetentionDefaults(ctx)
 	n.brk.start()
 	n.brk.health.WatchClients(server.NewClientPaths(n.servers, n.requests, !n.o.Config.Authorization.On))

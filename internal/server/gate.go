@@ -228,6 +228,13 @@ func (g *Gate) Stats() GateStats {
 	return GateStats{Refused: g.mu.refused, Delayed: g.mu.delayed}
 }
 
+// Open returns the number of connections that count against the limits.
+func (g *Gate) Open() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.mu.open
+}
+
 // leave forgets a connection that entered.
 func (g *Gate) leave(listener string, ip netip.Addr) {
 	g.mu.Lock()
