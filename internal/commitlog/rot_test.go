@@ -98,3 +98,14 @@ func TestRotOfDerivedFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeIndexEntryBeyondTheLogEnd(t *testing.T) {
+	o := denseOptions(newMem(t))
+	l := open(t, o)
+	fill(t, l, 0, 10, 1)
+	must(t, l.Close(true))
+	name := l.path(0, timeSuffix)
+	flipAt(must2(o.FS.Stat(name)).Size-2)(t, o.FS, name)
+	o.Clean = true
+	checkIndexed(t, open(t, o))
+}

@@ -83,7 +83,9 @@ func (s *segment) beforeTimestamp(ts int64, active bool) (from model.Offset, ski
 	}
 	stamps, err := s.stampsAround(ts)
 	if err == nil {
-		n := sort.Search(len(stamps), func(i int) bool { return stamps[i].ts > ts })
+		// An entry beyond the log end is being appended, or is corrupt. No batch can confirm it.
+		end, growing := place(s.tail.Load()).rel(), active && s.mem.Load() != nil
+		n := sort.Search(len(stamps), func(i int) bool { return stamps[i].ts > ts || growing && stamps[i].rel >= end })
 		if n == 0 {
 			return s.base, false, nil
 		}
