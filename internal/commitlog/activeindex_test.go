@@ -168,6 +168,25 @@ func TestEvictedIndexEntriesInRandomHistories(t *testing.T) {
 	}
 }
 
+// The scenarios of TestCrashSweep are too short to evict an index entry.
+func TestCrashSweepWithEvictedIndexEntries(t *testing.T) {
+	dense := func(l *Log) error { l.UpdateConfig(denseOptions(l.fs).Config); return nil }
+	spill := func(epoch model.LeaderEpoch) func(*Log) error {
+		return func(l *Log) error {
+			var records []byte
+			for off := l.End(); off <= l.End()+maxHeapEntries; off++ {
+				records = append(records, batch(off, epoch, 1, int64(off), int(epoch))...)
+			}
+			_, err := l.Append(records)
+			if err == nil && l.active().mem.Load().evictedPlaces == 0 {
+				t.Error("no index entry was evicted")
+			}
+			return err
+		}
+	}
+	sweep(t, []func(*Log) error{dense, spill(1), cut(20), mark, spill(2), cut(30), spill(3), mark, cut(10)})
+}
+
 func TestCorruptEvictedIndexEntries(t *testing.T) {
 	for _, suffix := range []string{indexSuffix, timeSuffix} {
 		for fault, harm := range map[string]damage{"removed": gone1, "shortened": cutTo(240),

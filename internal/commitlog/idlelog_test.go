@@ -65,3 +65,22 @@ func TestSegmentNames(t *testing.T) {
 		}
 	}
 }
+
+// After kill -9, the records may be in the page cache only.
+func TestIdleLogIsSyncedAfterARecovery(t *testing.T) {
+	disk := newMem(t)
+	o := denseOptions(disk)
+	o.Config.Retention = -1
+	l := open(t, o)
+	fill(t, l, 0, 600, 1)
+	must(t, l.Close(false))
+	l = open(t, o)
+	must2(l.ApplyRetention(l.now(), l.End()))
+	must(t, l.Close(true))
+	o.FS, o.Clean = disk.CrashClone(0, 0), true
+	o.OnDoubt = func(_ model.Offset, why error) { t.Error(why) }
+	if l = open(t, o); l.End() != 600 {
+		t.Fatalf("after a power loss, the log ends at %d", l.End())
+	}
+	checkIndexed(t, l)
+}

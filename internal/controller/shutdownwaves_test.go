@@ -121,3 +121,13 @@ func TestAllBrokersStopDuringShutdownWaves(t *testing.T) {
 		t.Errorf("%d partitions have no leader after the restart", n)
 	}
 }
+
+func TestShutdownWavesPassPartitionsWithOneReplica(t *testing.T) {
+	s := crowdedBrokers(300)
+	s.decide(&CreateTopics{Topics: []NewTopic{auto("single", 900, 1)}})
+	for _, want := range []int{600 - minWaveSize, 600 - 2*minWaveSize, 0} {
+		if leads, _, _ := s.requestShutdown(1, s.img.Offset); leads != want {
+			t.Fatalf("leads %d, want %d", leads, want)
+		}
+	}
+}
