@@ -2,7 +2,9 @@ package lint
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -58,6 +60,34 @@ func TestIndexListsEveryPage(t *testing.T) {
 	for _, name := range names {
 		if page, ok := strings.CutPrefix(name, "docs/"); ok && page != "README.md" && !strings.Contains(index, "]("+page+")") {
 			t.Errorf("docs/README.md does not link to %s", page)
+		}
+	}
+}
+
+// TestSafetyPageCitesExistingTests keeps the evidence of the safety argument from being renamed or deleted unnoticed.
+func TestSafetyPageCitesExistingTests(t *testing.T) {
+	page := readPage(t, "internals/safety.md")
+	contains := func(pattern, want string) bool {
+		files, _ := filepath.Glob(pattern) // a malformed pattern matches nothing
+		return slices.ContainsFunc(files, func(name string) bool {
+			text, err := os.ReadFile(name)
+			return err == nil && strings.Contains(string(text), want)
+		})
+	}
+	for _, m := range regexp.MustCompile("[Mm]utant `([^`]+)`").FindAllStringSubmatch(page, -1) {
+		if !contains("../../test/mutants/table.txt", "\nmutation "+m[1]+"\n") {
+			t.Errorf("there is no mutant %s", m[1])
+		}
+	}
+	citation := regexp.MustCompile(`^(\w+)(?:/(\w+))?[^(]*\((\w+)\)`)
+	for _, rest := range strings.Split(page, "`Test")[1:] {
+		switch m := citation.FindStringSubmatch(rest); {
+		case m == nil:
+			t.Errorf("no package follows Test%.40s", rest)
+		case !contains("../"+m[3]+"/*_test.go", "func Test"+m[1]+"("):
+			t.Errorf("package %s has no Test%s", m[3], m[1])
+		case m[2] != "" && !contains("../"+m[3]+"/testdata/*/"+m[2]+".txt", ""):
+			t.Errorf("package %s has no story %s", m[3], m[2])
 		}
 	}
 }
