@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/acl"
-	"tidemark/internal/ops"
+	"tidemark/internal/ops/browse"
 	"tidemark/internal/status"
 )
 
@@ -75,7 +75,7 @@ func TestCommandLineQuotesNames(t *testing.T) {
 
 func TestRecordPreviewIsBounded(t *testing.T) {
 	large := &kgo.Record{Key: []byte{}, Value: make([]byte, 1<<20), Headers: make([]kgo.RecordHeader, 100_000)}
-	r := recordOf(ops.BrowsedRecord{Record: large}, previewBytes)
+	r := recordOf(browse.Record{Record: large}, previewBytes)
 	if !r.Truncated || r.Value.Size != 1<<20 || len(jsonText(r)) > 4*previewBytes || !strings.Contains(jsonText(r), `"key":{"data":""`) {
 		t.Errorf("%d bytes: %.300s", len(jsonText(r)), jsonText(r))
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/budget"
-	"tidemark/internal/ops"
+	"tidemark/internal/ops/browse"
 	"tidemark/internal/serde"
 )
 
@@ -120,7 +120,7 @@ func (d *decoding) matcher(contains string) func(*kgo.Record) bool {
 	}
 	needle := []byte(strings.ToLower(contains))
 	return func(r *kgo.Record) bool {
-		found := ops.RecordContains(r, needle)
+		found := browse.RecordContains(r, needle)
 		var key, value serde.Decoded
 		if !found && !serde.IsText(r.Key) || d.filter.Uses(serde.Key) {
 			key = d.decode(d.key, r)
@@ -131,7 +131,8 @@ func (d *decoding) matcher(contains string) func(*kgo.Record) bool {
 		if d.unknown == "" {
 			d.unknown = d.filter.Warning(key, value)
 		}
-		matches := (found || ops.RecordContains(&kgo.Record{Key: key.JSON, Value: value.JSON}, needle)) && d.filter.Matches(r, key, value)
+		matches := (found || browse.RecordContains(&kgo.Record{Key: key.JSON, Value: value.JSON}, needle)) &&
+			d.filter.Matches(r, key, value)
 		for _, part := range []serde.Decoded{value, key} {
 			if !matches && part.Err != nil && (part.Format != serde.Raw || d.filter != nil) { // Raw: no guess fits
 				d.skipped, d.reason = d.skipped+1, cmp.Or(d.reason, part.Err)
@@ -157,7 +158,7 @@ func (d *decoding) undecoded() (int, string) {
 }
 
 // recordOf adds at most limit bytes each of the decoded key and value.
-func (d *decoding) recordOf(r ops.BrowsedRecord, limit int) Record {
+func (d *decoding) recordOf(r browse.Record, limit int) Record {
 	out := recordOf(r, limit)
 	add := func(to *Bytes, decoder *serde.Decoder) {
 		result := d.decode(decoder, r.Record)

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/legible"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/browse"
 	"tidemark/internal/wire"
 )
 
@@ -139,7 +140,7 @@ func (c *call) copyRecords(q CopyRecords, p *plan) error {
 	if err != nil {
 		return err
 	}
-	job := ops.RecordCopy{Topic: q.Topic, Target: q.Target, TargetPartitions: len(target.Partitions), Repartition: q.Repartition,
+	job := browse.RecordCopy{Topic: q.Topic, Target: q.Target, TargetPartitions: len(target.Partitions), Repartition: q.Repartition,
 		NewTimestamps: q.NewTimestamps, Budget: copyBudget}
 	if job.Ranges, err = c.copyRanges(q, p); err != nil {
 		return err
@@ -157,7 +158,7 @@ func (c *call) copyRecords(q CopyRecords, p *plan) error {
 			return err
 		}
 		defer release()
-		oldest := reader.OldestTimestamp(c.ctx, q.Topic, job.Ranges)
+		oldest := browse.OldestTimestamp(c.ctx, reader, q.Topic, job.Ranges)
 		if warning := reader.ExpiryOf(c.ctx, q.Target).Warning(oldest, time.Now()); warning != "" {
 			p.Warnings = append(p.Warnings, warning)
 		}
@@ -184,7 +185,7 @@ func (c *call) copyRanges(q CopyRecords, p *plan) ([]ops.OffsetRange, error) {
 	if q.Partition != nil {
 		selection.Partitions = []int32{*q.Partition}
 	}
-	ranges, warning, err := c.user.admin.RecordRanges(c.ctx, selection, from, false)
+	ranges, warning, err := browse.RecordRanges(c.ctx, c.user.admin, selection, from, false)
 	switch {
 	case err != nil:
 		return nil, err
@@ -196,7 +197,7 @@ func (c *call) copyRanges(q CopyRecords, p *plan) ([]ops.OffsetRange, error) {
 			ranges[i].To = max(r.From, *q.LastOffset+1)
 		}
 	}
-	unstable, err := c.user.admin.StableRanges(c.ctx, q.Topic, ranges)
+	unstable, err := browse.StableRanges(c.ctx, c.user.admin, q.Topic, ranges)
 	if unstable > 0 {
 		p.Warnings = append(p.Warnings, "An open transaction leaves out the last "+count(int(unstable), "offset")+".")
 	}
@@ -233,7 +234,7 @@ func (c *call) copyCommand(q CopyRecords) string {
 		between + c.commandLine("produce", q.Target, write...)
 }
 
-func (c *call) runCopy(job ops.RecordCopy) (string, error) {
+func (c *call) runCopy(job browse.RecordCopy) (string, error) {
 	reader, release, err := c.beginRead(job.Topic, 2*c.largestBatch()) // for the batches to produce
 	if err != nil {
 		return "", err
@@ -244,7 +245,7 @@ func (c *call) runCopy(job ops.RecordCopy) (string, error) {
 		return "", err
 	}
 	defer producer.Close()
-	copied, remaining, err := reader.CopyRecords(c.ctx, job, producer)
+	copied, remaining, err := browse.CopyRecords(c.ctx, reader, job, producer)
 	done := count(copied, "record") + " to topic " + job.Target
 	if len(remaining) == 0 && err == nil {
 		return "Copied " + done + ".", nil

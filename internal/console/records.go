@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/browse"
 	"tidemark/internal/wire"
 )
 
@@ -100,7 +101,7 @@ type Header struct {
 }
 
 // recordOf copies at most limit bytes each of the key, the value and all headers together.
-func recordOf(r ops.BrowsedRecord, limit int) Record {
+func recordOf(r browse.Record, limit int) Record {
 	out := Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []Header{},
 		Transaction: r.Transaction}
 	prefix := func(b []byte, n int) *Bytes {
@@ -159,13 +160,14 @@ func (c *call) records(q RecordsRequest) (out Records, err error) {
 	}
 	var unstable int64
 	if q.ReadCommitted && len(q.Continue) == 0 { // also so that a live tail does not pass records that commit later
-		if unstable, err = c.user.admin.StableRanges(c.ctx, q.Topic, ranges); err != nil {
+		if unstable, err = browse.StableRanges(c.ctx, c.user.admin, q.Topic, ranges); err != nil {
 			return out, err
 		}
 	}
-	page, err := reader.SearchRecords(c.ctx, ops.RecordSearch{Topic: q.Topic, Ranges: ranges, NewestFirst: q.From.At == "latest",
-		Contains: q.Contains, ReadCommitted: q.ReadCommitted, Limit: pageRows, Budget: searchBudget,
-		Matches: d.matcher(q.Contains), Keep: func(r ops.BrowsedRecord) any { return d.recordOf(r, previewBytes) }})
+	page, err := browse.SearchRecords(c.ctx, reader, browse.RecordSearch{Topic: q.Topic, Ranges: ranges,
+		NewestFirst: q.From.At == "latest",
+		Contains:    q.Contains, ReadCommitted: q.ReadCommitted, Limit: pageRows, Budget: searchBudget,
+		Matches: d.matcher(q.Contains), Keep: func(r browse.Record) any { return d.recordOf(r, previewBytes) }})
 	if err != nil {
 		return out, err
 	}
@@ -197,7 +199,7 @@ func (c *call) searchRanges(q RecordsRequest) (ranges []ops.OffsetRange, warning
 		return q.Continue, "", nil
 	}
 	selection := ops.Selection{Topic: q.Topic, Partitions: q.Partitions}
-	ranges, warning, err = c.user.admin.RecordRanges(c.ctx, selection, from, from == ops.Latest)
+	ranges, warning, err = browse.RecordRanges(c.ctx, c.user.admin, selection, from, from == ops.Latest)
 	for i, r := range ranges {
 		ranges[i].From = min(max(r.From, q.After[r.Partition]), r.To)
 	}
@@ -244,7 +246,7 @@ func (c *call) decodedRecord(q RecordRequest) (out Record, err error) {
 	if err != nil {
 		return out, err
 	}
-	r, err := reader.RecordAt(c.ctx, q.Topic, q.Partition, q.Offset)
+	r, err := browse.RecordAt(c.ctx, reader, q.Topic, q.Partition, q.Offset)
 	if err != nil {
 		return out, err
 	}

@@ -24,7 +24,7 @@ var usesOperatingSystem = []string{
 	// The implementation, and the default for a log that is opened outside a node.
 	"environ/", "vfs/", "commitlog/config.go",
 	// Code that runs before a node starts, or without one.
-	"cli/", "config/", "backup/", "lint/", "sim/", "diagnosis/dialcheck/", "ops/zookeeper.go", "console/dev",
+	"cli/", "config/", "backup/", "lint/", "sim/", "diagnosis/dialcheck/", "ops/migration/zookeeper.go", "console/dev",
 	// Credentials, which need file modes, and external services.
 	"auth/", "node/httpaccess.go", "objstore/", "serde/",
 	// The kernel's statistics in /proc and /sys.

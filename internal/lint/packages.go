@@ -69,7 +69,7 @@ var subjects = []subject{
 	}},
 	{"Tools", "Startup, the CLI and administrative operations", map[string]int{
 		"effect": 1, "preflight": 4, "backup": 5, "cli": 5, "config": 5, "mirror/metasync": 5, "mirror/switchover": 5,
-		"node": 5, "ops": 5,
+		"node": 5, "ops": 5, "ops/browse": 5, "ops/failback": 5, "ops/loadtest": 5, "ops/migration": 5, "ops/tierrecovery": 5,
 	}},
 	{"Shared", "Values and small functions", map[string]int{
 		"beat": 0, "immutable": 0, "invariants": 0, "legible": 0, "model": 0, "setting": 0,

@@ -11,7 +11,7 @@ import (
 const modulePath = "tidemark"
 
 // rooms are packages whose sub-packages have a layer and edges of their own.
-var rooms = []string{"api", "auth", "budget", "diagnosis", "tier", "mirror", "share", "txn"}
+var rooms = []string{"api", "auth", "budget", "diagnosis", "tier", "mirror", "ops", "share", "txn"}
 
 // sameLayer lists, for layers in which packages may import each other, what each may import.
 var sameLayer = map[string][]string{
@@ -55,9 +55,12 @@ var sameLayer = map[string][]string{
 	"status":         {"api", "server"}, "diagnosis/bundle": {"status"},
 	"admin":             {"auth", "server", "status", "diagnosis/metrics"},
 	"diagnosis/metrics": {"server", "status"}, "diagnosis/history": {"journal"},
-	"backup": {"ops"}, "mirror/metasync": {"ops"}, "mirror/switchover": {"mirror/metasync", "ops"},
+	"backup": {"ops"}, "mirror/metasync": {"ops"}, "mirror/switchover": {"mirror/metasync", "ops", "ops/failback"},
+	"ops/browse": {"ops"}, "ops/failback": {"ops"}, "ops/loadtest": {"ops"}, "ops/migration": {"ops"}, "ops/tierrecovery": {"ops"},
 	"node": {"config", "console", "mirror/metasync", "ops"},
-	"cli":  {"backup", "config", "console", "mirror/metasync", "mirror/switchover", "node", "ops"}, "console": {"ops"},
+	"cli": {"backup", "config", "console", "mirror/metasync", "mirror/switchover", "node", "ops",
+		"ops/failback", "ops/loadtest", "ops/migration", "ops/tierrecovery"},
+	"console": {"ops", "ops/browse"},
 	"explain": {"effect", "feature", "health", "pipeline", "placement", "metadata", "recovery", "replica", "controller", "trustedtime",
 		"diagnosis/replicastate", "diagnosis/report", "mirror", "share/shareconfig"},
 	"diagnosis/replicastate": {"replica", "pipeline"},

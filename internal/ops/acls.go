@@ -14,14 +14,14 @@ import (
 func aclError(earlier error, code int16, message *string, required acl.Operation) error {
 	switch code {
 	case kerr.SecurityDisabled.Code:
-		return codeErrorf(kerr.SecurityDisabled,
+		return CodeErrorf(kerr.SecurityDisabled,
 			"the cluster has no authorizer, so all operations are allowed; set authorizer.class.name on every node")
 	case kerr.ClusterAuthorizationFailed.Code:
-		return onCluster(kerr.ClusterAuthorizationFailed, required)
+		return OnCluster(kerr.ClusterAuthorizationFailed, required)
 	case 0:
 		return earlier
 	}
-	return errors.Join(earlier, responseError(code, message))
+	return errors.Join(earlier, ResponseError(code, message))
 }
 
 // ACLs returns the ACLs that match the filter.

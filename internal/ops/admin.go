@@ -30,12 +30,21 @@ type Admin struct {
 // NewAdmin wraps a client, which the caller still has to close.
 func NewAdmin(cl *kgo.Client) *Admin { return &Admin{cl: cl, adm: kadm.NewClient(cl), to: cl} }
 
+// Client returns the wrapped client.
+func (a *Admin) Client() *kgo.Client { return a.cl }
+
+// Kadm returns the admin client on top of Client.
+func (a *Admin) Kadm() *kadm.Client { return a.adm }
+
+// Requestor returns the destination of a request that is not for a particular node.
+func (a *Admin) Requestor() kmsg.Requestor { return a.to }
+
 const (
-	// readTimeout limits a read from many brokers, so that an unresponsive one leaves
+	// ReadTimeout limits a read from many brokers, so that an unresponsive one leaves
 	// a gap in the result instead of blocking it.
-	readTimeout = 10 * time.Second
-	// coordinatorTimeout is how long a group coordinator may take to load.
-	coordinatorTimeout = 30 * time.Second
+	ReadTimeout = 10 * time.Second
+	// CoordinatorTimeout is how long a group coordinator may take to load.
+	CoordinatorTimeout = 30 * time.Second
 	// RequestsInFlight limits the concurrent requests of one operation.
 	RequestsInFlight = 16
 )
@@ -56,8 +65,8 @@ func Retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// forEach calls do concurrently for 0 to n-1, and returns each call's error.
-func forEach(n int, do func(i int) error) []error {
+// ForEach calls do for 0 to n-1, RequestsInFlight at a time, and returns each call's error.
+func ForEach(n int, do func(i int) error) []error {
 	errs := make([]error, n)
 	slots := make(chan struct{}, RequestsInFlight)
 	var wg sync.WaitGroup
@@ -72,9 +81,9 @@ func forEach(n int, do func(i int) error) []error {
 	return errs
 }
 
-// apiVersions queries one broker.
-func (a *Admin) apiVersions(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
-	resp, err := requestAPIVersions(ctx, a.node(broker))
+// BrokerVersions queries one broker.
+func (a *Admin) BrokerVersions(ctx context.Context, broker int32) (*kmsg.ApiVersionsResponse, error) {
+	resp, err := requestAPIVersions(ctx, a.Node(broker))
 	if resp == nil {
 		return nil, fmt.Errorf("broker %d: %w", broker, err)
 	}
@@ -91,8 +100,8 @@ func requestAPIVersions(ctx context.Context, to kmsg.Requestor) (*kmsg.ApiVersio
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// liveBrokers returns the sorted IDs of the unfenced brokers; there is at least one.
-func (a *Admin) liveBrokers(ctx context.Context) ([]int32, error) {
+// LiveBrokers returns the sorted IDs of the unfenced brokers; there is at least one.
+func (a *Admin) LiveBrokers(ctx context.Context) ([]int32, error) {
 	m, err := a.adm.BrokerMetadata(ctx)
 	if err == nil && len(m.Brokers) == 0 {
 		err = errors.New("the cluster has no live broker")

@@ -10,7 +10,7 @@ import (
 // RequireAllTopics returns ErrIncompleteView if a live broker has a topic that the principal may not describe.
 func (a *Admin) RequireAllTopics(ctx context.Context) error {
 	img := metadata.Empty()
-	if err := cmp.Or(a.addBrokers(ctx, img), a.addTopics(ctx, img)); err != nil {
+	if err := cmp.Or(a.AddBrokers(ctx, img), a.AddTopics(ctx, img)); err != nil {
 		return err
 	}
 	return a.RequireCompleteView(ctx, img, img.LiveBrokers())

@@ -102,7 +102,7 @@ func (a *Admin) inheritedValue(ctx context.Context, r ConfigResource, c Config) 
 	if c.inherited != nil || r.kind != kmsg.ConfigResourceTypeTopic || c.Name != "retention.ms" {
 		return c.inherited
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	defaults, err := a.Configs(ctx, ClusterConfigs())
 	if err != nil {
@@ -212,7 +212,7 @@ func (a *Admin) alterConfigs(ctx context.Context, plan ConfigPlan, validateOnly 
 	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: plan.Resource.kind, ResourceName: plan.Resource.name}
 	for _, c := range plan.Changes {
 		if v := plan.values[c.Name]; v != nil && len(*v) > metadata.MaxStringBytes { // no request can carry it
-			return codeErrorf(kerr.InvalidConfig, "the value of %s has %d bytes, and the limit is %d",
+			return CodeErrorf(kerr.InvalidConfig, "the value of %s has %d bytes, and the limit is %d",
 				c.Name, len(*v), metadata.MaxStringBytes)
 		}
 		op := kmsg.IncrementalAlterConfigOpSet
@@ -228,7 +228,7 @@ func (a *Admin) alterConfigs(ctx context.Context, plan ConfigPlan, validateOnly 
 		return err
 	}
 	for _, result := range resp.Resources {
-		err = cmp.Or(err, responseError(result.ErrorCode, result.ErrorMessage))
+		err = cmp.Or(err, ResponseError(result.ErrorCode, result.ErrorMessage))
 	}
 	return plan.Resource.wrap(err, acl.AlterConfigs)
 }

@@ -24,7 +24,7 @@ type Catalog struct {
 // Catalog returns the named topics, or with nil all that the client may describe. It leaves out a topic that has an
 // error, such as one that is being created.
 func (a *Admin) Catalog(ctx context.Context, names []string) (Catalog, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	if names != nil {
@@ -76,7 +76,7 @@ func (a *Admin) MaxVersion(ctx context.Context, key int16) (int16, error) {
 // CheckRead fetches at the end of every partition that has a leader. It returns the topics that the principal
 // may not read, and an error if a leader cannot be reached at its advertised address.
 func (a *Admin) CheckRead(ctx context.Context, topics []TopicState) (denied map[string]error, err error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	epochs, names := map[model.TopicPartition]int32{}, map[[16]byte]string{}
 	for _, t := range topics {
@@ -113,7 +113,7 @@ func (a *Admin) CheckRead(ctx context.Context, topics []TopicState) (denied map[
 			for _, p := range t.Partitions {
 				name := cmp.Or(t.Topic, names[t.TopicID])
 				if err := kerr.ErrorForCode(p.ErrorCode); errors.Is(err, kerr.TopicAuthorizationFailed) {
-					denied[name] = requires(err, acl.Read, acl.Topic, name)
+					denied[name] = Requires(err, acl.Read, acl.Topic, name)
 				}
 			}
 		}
@@ -141,7 +141,7 @@ func (a *Admin) EachTopicConfigs(ctx context.Context, topics []string) (configs 
 			if entries, ok := described[TopicConfigs(name)]; ok {
 				configs[name] = entries
 			} else {
-				failed[name] = cmp.Or(err, errNoResult)
+				failed[name] = cmp.Or(err, ErrNoResult)
 			}
 		}
 	}

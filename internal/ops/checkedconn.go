@@ -109,7 +109,7 @@ func (c *checkedConn) readFrame(head []byte, size int) ([]byte, error) {
 		return frame, err
 	}
 	c.mu.Lock()
-	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), ReadTimeout)
 	if c.endWait = cancel; !c.deadline.IsZero() && !c.deadline.After(time.Now()) {
 		cancel()
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,7 +38,7 @@ func (a *Admin) Committed(ctx context.Context, group string, stable bool) (Commi
 	case errors.Is(err, kerr.GroupIDNotFound): // deleted since it was listed, or a share group
 		return Commits{}, nil
 	case err != nil:
-		return nil, requires(fmt.Errorf("group %s: %w", legible.Line(group), err), acl.Describe, acl.Group, group)
+		return nil, Requires(fmt.Errorf("group %s: %w", legible.Line(group), err), acl.Describe, acl.Group, group)
 	}
 	commits := Commits{}
 	fetched.Each(func(o kadm.OffsetResponse) {
@@ -61,16 +62,16 @@ func (a *Admin) CommitOffsets(ctx context.Context, group string, commits Commits
 		if r.Err == nil {
 			accepted++
 		}
-		err = cmp.Or(err, requires(r.Err, acl.Read, acl.Topic, r.Topic))
+		err = cmp.Or(err, Requires(r.Err, acl.Read, acl.Topic, r.Topic))
 	}
 	return accepted, commitError(err, group)
 }
 
 func commitError(err error, group string) error {
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration) {
-		return codeErrorf(kerr.NonEmptyGroup, "group %s has active members", group)
+		return CodeErrorf(kerr.NonEmptyGroup, "group %s has active members", group)
 	}
-	return requires(err, acl.Read, acl.Group, group)
+	return Requires(err, acl.Read, acl.Group, group)
 }
 
 // HasMembers reports whether the listed state is that of a group with members.
@@ -86,13 +87,14 @@ func (a *Admin) CapOffsets(ctx context.Context, limits Offsets, dryRun bool) (ca
 	if err != nil {
 		return nil, nil, err
 	}
-	return a.capListed(ctx, groups, limits, dryRun)
+	return a.CapListed(ctx, groups, limits, dryRun)
 }
 
-func (a *Admin) capListed(ctx context.Context, groups []GroupSummary, limits Offsets, dryRun bool) (capped, active []string, err error) {
+// CapListed lowers the groups' offsets that are beyond limits, except those of active groups.
+func (a *Admin) CapListed(ctx context.Context, groups []GroupSummary, limits Offsets, dryRun bool) (capped, active []string, err error) {
 	beyond := make([]bool, len(groups))
-	errs := forEach(len(groups), func(i int) error {
-		ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
+	errs := ForEach(len(groups), func(i int) error {
+		ctx, cancel := context.WithTimeout(ctx, CoordinatorTimeout)
 		defer cancel()
 		return Retry(ctx, func() (err error) {
 			if groups[i].Type == ShareType {
@@ -126,4 +128,17 @@ func (a *Admin) capListed(ctx context.Context, groups []GroupSummary, limits Off
 		}
 	}
 	return capped, active, err
+}
+
+// CapBeforeTruncation is CapOffsets for logs that are about to be truncated. It fails if an affected group has members.
+func (a *Admin) CapBeforeTruncation(ctx context.Context, limits Offsets, dryRun bool) ([]string, error) {
+	if len(limits) == 0 {
+		return []string{}, nil
+	}
+	capped, active, err := a.CapOffsets(ctx, limits, dryRun)
+	if err == nil && len(active) > 0 {
+		err = CodeErrorf(kerr.NonEmptyGroup, "these groups have consumed records that would be discarded, and would skip the ones that "+
+			"replace them; stop their consumers first: %s", strings.Join(active, ", "))
+	}
+	return append([]string{}, capped...), err
 }

@@ -71,7 +71,7 @@ func (a *Admin) ReadBatches(ctx context.Context, t TopicState, partition int32, 
 				err = kerr.ErrorForCode(p.ErrorCode)
 			}
 			if err != nil {
-				return nil, requires(fmt.Errorf("reading %s-%d: %w", f.Topic, partition, err), acl.Read, acl.Topic, f.Topic)
+				return nil, Requires(fmt.Errorf("reading %s-%d: %w", f.Topic, partition, err), acl.Read, acl.Topic, f.Topic)
 			}
 			buffered, fetched, highWatermark = p.RecordBatches, true, p.HighWatermark
 		}

@@ -73,13 +73,13 @@ func (r ConfigResource) MarshalJSON() ([]byte, error) {
 func (r ConfigResource) wrap(err error, o acl.Operation) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return codeErrorf(kerr.UnknownTopicOrPartition, "unknown topic %s", r.name)
+		return CodeErrorf(kerr.UnknownTopicOrPartition, "unknown topic %s", r.name)
 	case r.kind == kmsg.ConfigResourceTypeTopic:
-		return requires(err, o, acl.Topic, r.name)
+		return Requires(err, o, acl.Topic, r.name)
 	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
-		return requires(err, o, acl.Group, r.name)
+		return Requires(err, o, acl.Group, r.name)
 	}
-	return requires(err, o, acl.Cluster, acl.ClusterName)
+	return Requires(err, o, acl.Cluster, acl.ClusterName)
 }
 
 // Config is the effective value of one config.
@@ -101,7 +101,7 @@ type Config struct {
 func (a *Admin) Configs(ctx context.Context, r ConfigResource) (map[string]Config, error) {
 	queries := []ConfigResource{r}
 	if r.kind == kmsg.ConfigResourceTypeBroker || r.kind == kmsg.ConfigResourceTypeBrokerLogger {
-		ids, err := a.liveBrokers(ctx)
+		ids, err := a.LiveBrokers(ctx)
 		switch {
 		case err != nil:
 			return nil, err
@@ -162,7 +162,7 @@ func (a *Admin) describeConfigs(ctx context.Context, resources []ConfigResource,
 			if i < 0 {
 				continue
 			}
-			if err := responseError(result.ErrorCode, result.ErrorMessage); err != nil {
+			if err := ResponseError(result.ErrorCode, result.ErrorMessage); err != nil {
 				return nil, batch[i].wrap(err, acl.DescribeConfigs)
 			}
 			slices.SortFunc(result.Configs, func(a, b ConfigEntry) int { return strings.Compare(a.Name, b.Name) })
@@ -198,7 +198,7 @@ func (a *Admin) ConfiguredNames(ctx context.Context, r ConfigResource) (names []
 			names = append(names, found.Name)
 		}
 	}
-	return names, onCluster(kerr.ErrorForCode(resp.ErrorCode), acl.DescribeConfigs)
+	return names, OnCluster(kerr.ErrorForCode(resp.ErrorCode), acl.DescribeConfigs)
 }
 
 func (r ConfigResource) config(c kmsg.DescribeConfigsResponseResourceConfig) Config {

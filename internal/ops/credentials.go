@@ -30,10 +30,10 @@ func (a *Admin) Credentials(ctx context.Context, users ...string) (all []Credent
 	if err != nil {
 		return nil, err
 	}
-	err = responseError(resp.ErrorCode, resp.ErrorMessage)
+	err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	for _, r := range resp.Results {
 		if r.ErrorCode != kerr.ResourceNotFound.Code {
-			err = cmp.Or(err, responseError(r.ErrorCode, r.ErrorMessage))
+			err = cmp.Or(err, ResponseError(r.ErrorCode, r.ErrorMessage))
 		}
 		for _, c := range r.CredentialInfos {
 			all = append(all, Credential{r.User, sasl.Hash(c.Mechanism), c.Iterations})
@@ -42,7 +42,7 @@ func (a *Admin) Credentials(ctx context.Context, users ...string) (all []Credent
 	slices.SortFunc(all, func(a, b Credential) int {
 		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
 	})
-	return all, onCluster(err, acl.Describe)
+	return all, OnCluster(err, acl.Describe)
 }
 
 // SetCredential creates or replaces a credential. Only a salted hash of the password is sent.
@@ -71,7 +71,7 @@ func (a *Admin) alterCredential(ctx context.Context, req *kmsg.AlterUserSCRAMCre
 		return err
 	}
 	if len(resp.Results) != 1 {
-		return errNoResult
+		return ErrNoResult
 	}
-	return onCluster(responseError(resp.Results[0].ErrorCode, resp.Results[0].ErrorMessage), acl.Alter)
+	return OnCluster(ResponseError(resp.Results[0].ErrorCode, resp.Results[0].ErrorMessage), acl.Alter)
 }

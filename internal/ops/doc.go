@@ -1,6 +1,8 @@
 // Package ops implements administrative operations over a Kafka client: consumer
-// groups, topics, dynamic configs, feature levels and load tests. It uses the Kafka
+// groups, topics, dynamic configs and feature levels. It uses the Kafka
 // protocol, so it also works against Apache Kafka.
+//
+// Longer workflows are packages on top of Admin: browse, failback, loadtest, migration and tierrecovery.
 //
 // It parses no flags, prints nothing and asks nothing, so that any front end can use it.
 //

@@ -21,7 +21,7 @@ import (
 // difference counts as a change by another tool.
 const metadataLag = 10 * time.Second
 
-var errStaleMetadata = codeErrorf(kerr.RequestTimedOut, "waiting for the brokers to apply the last moves")
+var errStaleMetadata = CodeErrorf(kerr.RequestTimedOut, "waiting for the brokers to apply the last moves")
 
 // driver runs the placement executor in the client, for controllers that have none.
 type driver struct {
@@ -125,7 +125,7 @@ func (d *driver) apply(ctx context.Context, moves []placement.Move) error {
 			}
 		}
 	}
-	return onCluster(err, acl.Alter)
+	return OnCluster(err, acl.Alter)
 }
 
 func (d *driver) unregister(ctx context.Context, id model.BrokerID) error {
@@ -133,7 +133,7 @@ func (d *driver) unregister(ctx context.Context, id model.BrokerID) error {
 	case errors.Is(err, kerr.BrokerIDNotRegistered):
 		return nil
 	case errors.Is(err, kerr.PolicyViolation): // the forwarding broker may not have seen the last move yet
-		return codeErrorf(kerr.RequestTimedOut, "%v", err)
+		return CodeErrorf(kerr.RequestTimedOut, "%v", err)
 	default:
 		return err
 	}

@@ -3,6 +3,7 @@ package ops
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,14 +24,16 @@ func (e *BrokerError) Error() string { return legible.Line(e.Message) }
 // Unwrap returns the error code.
 func (e *BrokerError) Unwrap() error { return e.Code }
 
-var errNoResult = errors.New("the response has no result for the request")
+// ErrNoResult means that a response omits what was requested.
+var ErrNoResult = errors.New("the response has no result for the request")
 
-func codeErrorf(code error, format string, args ...any) error {
+// CodeErrorf returns a BrokerError with a formatted message.
+func CodeErrorf(code error, format string, args ...any) error {
 	return &BrokerError{code, fmt.Sprintf(format, args...)}
 }
 
-// responseError converts the error fields of a response.
-func responseError(code int16, message *string) error {
+// ResponseError converts the error fields of a response.
+func ResponseError(code int16, message *string) error {
 	err := kerr.ErrorForCode(code)
 	if err != nil && message != nil && *message != "" {
 		return &BrokerError{err, *message}
@@ -53,10 +56,21 @@ var authorizationCodes = map[acl.ResourceType]error{acl.Topic: kerr.TopicAuthori
 	acl.Group: kerr.GroupAuthorizationFailed, acl.Cluster: kerr.ClusterAuthorizationFailed,
 	acl.TransactionalID: kerr.TransactionalIDAuthorizationFailed}
 
-// requires turns an authorization failure for a resource of type t into an AuthorizationError.
-func requires(err error, o acl.Operation, t acl.ResourceType, name string) error {
+// Requires turns an authorization failure for a resource of type t into an AuthorizationError.
+func Requires(err error, o acl.Operation, t acl.ResourceType, name string) error {
 	if err != nil && errors.Is(err, authorizationCodes[t]) {
 		return &AuthorizationError{o, acl.Resource{Type: t, Name: name}}
 	}
 	return err
+}
+
+// SomeNames lists the first names in sorted order.
+func SomeNames(names []string) string {
+	const shown = 10
+	slices.Sort(names)
+	text := legible.Line(strings.Join(names[:min(shown, len(names))], ", "))
+	if len(names) > shown {
+		text += fmt.Sprintf(" and %d more", len(names)-shown)
+	}
+	return text
 }

@@ -26,15 +26,15 @@ type Feature struct {
 
 // brokerVersions queries all live brokers. It returns the responses and the failures.
 func (a *Admin) brokerVersions(ctx context.Context) ([]*kmsg.ApiVersionsResponse, []error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	ids, err := a.liveBrokers(ctx)
+	ids, err := a.LiveBrokers(ctx)
 	if err != nil {
 		return nil, []error{err}
 	}
 	all := make([]*kmsg.ApiVersionsResponse, len(ids))
-	errs := forEach(len(ids), func(i int) error {
-		resp, err := a.apiVersions(ctx, ids[i])
+	errs := ForEach(len(ids), func(i int) error {
+		resp, err := a.BrokerVersions(ctx, ids[i])
 		if err == nil {
 			all[i] = resp
 		}
@@ -87,7 +87,7 @@ func (a *Admin) Features(ctx context.Context) (features map[string]Feature, warn
 
 // NodeFeatures returns the features as one node reports them. A negative ID selects any node.
 func (a *Admin) NodeFeatures(ctx context.Context, node int32) (map[string]Feature, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	to := a.to
 	if node >= 0 {
@@ -96,7 +96,7 @@ func (a *Admin) NodeFeatures(ctx context.Context, node int32) (map[string]Featur
 				return nil, err
 			}
 		}
-		to = a.node(node)
+		to = a.Node(node)
 	}
 	resp, err := requestAPIVersions(ctx, to)
 	if err != nil {
@@ -186,11 +186,11 @@ func (a *Admin) updateFeatures(ctx context.Context, plan FeaturePlan, validateOn
 	if err != nil {
 		return err
 	}
-	err = responseError(resp.ErrorCode, resp.ErrorMessage)
+	err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	for _, r := range resp.Results {
-		err = cmp.Or(err, responseError(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, ResponseError(r.ErrorCode, r.ErrorMessage))
 	}
-	return requires(err, acl.Alter, acl.Cluster, acl.ClusterName)
+	return Requires(err, acl.Alter, acl.Cluster, acl.ClusterName)
 }
 
 // FeatureProgress counts the live brokers, and those that report the planned levels.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -106,7 +107,7 @@ func (f Fetch) firstTimestamp(ctx context.Context, cl *kgo.Client, end int64) (m
 			}
 		}
 		if err != nil || len(p.RecordBatches) == 0 {
-			return 0, false, requires(err, acl.Read, acl.Topic, f.Topic)
+			return 0, false, Requires(err, acl.Read, acl.Topic, f.Topic)
 		}
 		from := f.Offset
 		for b, rest := nextBatch(p.RecordBatches); b != nil; b, rest = nextBatch(rest) {
@@ -130,4 +131,21 @@ func (f Fetch) firstTimestamp(ctx context.Context, cl *kgo.Client, end int64) (m
 			return 0, false, err
 		}
 	}
+}
+
+// FetchAtBytes is the size of the Fetch that FetchAt sends.
+const FetchAtBytes = 256 << 10
+
+// FetchAt reads records from the leader with one small Fetch, and returns the offset to continue at.
+func (a *Admin) FetchAt(ctx context.Context, t kadm.TopicDetail, partition int32, offset int64, committed bool,
+) ([]*kgo.Record, int64, error) {
+	p, ok := t.Partitions[partition]
+	switch {
+	case !ok:
+		return nil, offset, CodeErrorf(kerr.UnknownTopicOrPartition, "topic %s has no partition %d", t.Topic, partition)
+	case p.Leader < 0:
+		return nil, offset, CodeErrorf(kerr.LeaderNotAvailable, "the partition has no leader")
+	}
+	return Fetch{Topic: t.Topic, TopicID: t.ID, Partition: partition, Leader: p.Leader, Offset: offset, MaxBytes: FetchAtBytes,
+		ReadCommitted: committed, Meter: a.reading}.confirmed(ctx, a.cl)
 }

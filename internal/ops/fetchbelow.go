@@ -52,9 +52,9 @@ func (f Fetch) confirmed(ctx context.Context, cl *kgo.Client) ([]*kgo.Record, in
 	if err != nil || next > f.Offset {
 		return records, next, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	end, err := f.listOffset(ctx, cl, latestTimestamp)
+	end, err := f.listOffset(ctx, cl, LatestTimestamp)
 	if err != nil || end <= f.Offset {
 		return nil, f.Offset, err
 	}
@@ -68,10 +68,10 @@ func (f Fetch) confirmed(ctx context.Context, cl *kgo.Client) ([]*kgo.Record, in
 func (f Fetch) afterEmpty(ctx context.Context, cl *kgo.Client, p *kmsg.FetchResponseTopicPartition, end int64) (int64, error) {
 	switch {
 	case p.HighWatermark < end:
-		return f.Offset, codeErrorf(kerr.OffsetNotAvailable,
+		return f.Offset, CodeErrorf(kerr.OffsetNotAvailable,
 			"the high watermark is %d, but was %d: a new leader is catching up, or records were lost", p.HighWatermark, end)
 	case f.ReadCommitted && p.LastStableOffset <= f.Offset:
-		return f.Offset, codeErrorf(kerr.OffsetNotAvailable, "the leader has no stable records at offset %d", f.Offset)
+		return f.Offset, CodeErrorf(kerr.OffsetNotAvailable, "the leader has no stable records at offset %d", f.Offset)
 	}
 	next, err := f.skipGap(ctx, cl, end)
 	if err != nil || next > f.Offset {

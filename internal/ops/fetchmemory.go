@@ -48,7 +48,7 @@ func reserveDecoding(batches []byte, limit int, m record.Meter) ([]byte, error) 
 	if len(rest) == len(batches) {
 		return batches, m.Reserve(record.LegacyBytes(len(batches)))
 	}
-	if transactional { // withOutcomes decodes them again
+	if transactional { // package browse decodes them again
 		cost *= 2
 	}
 	return batches[:len(batches)-len(rest)], m.Reserve(cost)

@@ -84,7 +84,7 @@ func (a *Admin) DeleteUnusedGroups(ctx context.Context, groups []UnusedGroup) er
 	for _, g := range list {
 		lastActive[g.ID] = g.LastActive
 	}
-	errs := forEach(len(groups), func(i int) error {
+	errs := ForEach(len(groups), func(i int) error {
 		g := groups[i]
 		if last, exists := lastActive[g.Group]; exists && !last.Equal(g.LastActive) {
 			return fmt.Errorf("group %s was used after it was selected", legible.Line(g.Group))

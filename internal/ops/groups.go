@@ -48,7 +48,7 @@ type Member struct {
 
 // group reads a group and its committed offsets. The error is GROUP_ID_NOT_FOUND if it does not exist.
 func (a *Admin) group(ctx context.Context, id string) (g Group, err error) {
-	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
+	ctx, cancel := context.WithTimeout(ctx, CoordinatorTimeout)
 	defer cancel()
 	err = Retry(ctx, func() error {
 		if g, err = a.classicGroup(ctx, id); errors.Is(err, kerr.GroupIDNotFound) {
@@ -69,9 +69,9 @@ func (a *Admin) group(ctx context.Context, id string) (g Group, err error) {
 	})
 	switch {
 	case errors.Is(err, kerr.GroupIDNotFound):
-		return g, codeErrorf(kerr.GroupIDNotFound, "unknown consumer group %s; run tidemark groups list", id)
+		return g, CodeErrorf(kerr.GroupIDNotFound, "unknown consumer group %s; run tidemark groups list", id)
 	case err != nil:
-		return g, requires(fmt.Errorf("describing group %s: %w", legible.Line(id), err), acl.Describe, acl.Group, id)
+		return g, Requires(fmt.Errorf("describing group %s: %w", legible.Line(id), err), acl.Describe, acl.Group, id)
 	}
 	return g, nil
 }
@@ -101,7 +101,7 @@ func (a *Admin) classicGroup(ctx context.Context, id string) (Group, error) {
 }
 
 func (a *Admin) consumerGroup(ctx context.Context, id string, coordinator int32) (Group, error) {
-	versions, err := a.apiVersions(ctx, coordinator)
+	versions, err := a.BrokerVersions(ctx, coordinator)
 	if err != nil {
 		return Group{}, err
 	}
@@ -139,7 +139,7 @@ func (g Group) checkInactive() error {
 	if len(g.Members) == 0 {
 		return nil
 	}
-	return codeErrorf(kerr.NonEmptyGroup, "group %s is active (state %s, members: %d, including client %s at %s); "+
+	return CodeErrorf(kerr.NonEmptyGroup, "group %s is active (state %s, members: %d, including client %s at %s); "+
 		"stop its consumers and retry", g.ID, g.State, len(g.Members), g.Members[0].ClientID, g.Members[0].Host)
 }
 
@@ -171,14 +171,14 @@ func (a *Admin) PlanGroupDeletion(ctx context.Context, id string, only []Selecti
 	for _, s := range only {
 		for _, m := range g.Members {
 			if slices.Contains(m.Topics, s.Topic) || len(m.Assignment[s.Topic]) > 0 {
-				return plan, codeErrorf(kerr.GroupSubscribedToTopic,
+				return plan, CodeErrorf(kerr.GroupSubscribedToTopic,
 					"group %s is subscribed to topic %s; stop those consumers and retry", id, s.Topic)
 			}
 		}
 	}
-	tps := sortedPartitions(g.committed)
+	tps := SortedPartitions(g.committed)
 	if plan.OffsetsOnly {
-		tps, err = a.expand(ctx, only...)
+		tps, err = a.Expand(ctx, only...)
 	} else {
 		err = g.checkInactive()
 	}
@@ -200,7 +200,7 @@ func (a *Admin) DeleteGroup(ctx context.Context, plan GroupDeletion) error {
 		if plan.Type == ShareType {
 			err = unstored(err)
 		}
-		return requires(err, acl.Delete, acl.Group, plan.Group)
+		return Requires(err, acl.Delete, acl.Group, plan.Group)
 	}
 	if plan.Type == ShareType {
 		return a.deleteShareOffsets(ctx, plan)
@@ -217,7 +217,7 @@ func (a *Admin) DeleteOffsets(ctx context.Context, plan GroupDeletion) (each []e
 	}
 	results, err := a.adm.DeleteOffsets(ctx, plan.Group, set)
 	for _, o := range plan.Offsets {
-		each = append(each, requires(results[o.Topic][o.Partition], acl.Read, acl.Topic, o.Topic))
+		each = append(each, Requires(results[o.Topic][o.Partition], acl.Read, acl.Topic, o.Topic))
 	}
-	return each, requires(err, acl.Delete, acl.Group, plan.Group)
+	return each, Requires(err, acl.Delete, acl.Group, plan.Group)
 }

@@ -85,8 +85,8 @@ func (a *Admin) groupOffsets(ctx context.Context, g Group) (GroupLag, Offsets, e
 			}
 		}
 	}
-	tps := sortedPartitions(owners)
-	start, end, err := a.logRanges(ctx, tps)
+	tps := SortedPartitions(owners)
+	start, end, err := a.LogRanges(ctx, tps)
 	out := GroupLag{Group: g, Lag: totalLag(g.committed, end), Partitions: []PartitionLag{}}
 	if err != nil {
 		out.Warnings = append(out.Warnings, "the lag is incomplete: "+err.Error())
@@ -115,7 +115,7 @@ func (a *Admin) Uncommitted(ctx context.Context, g GroupLag) (map[string][]int32
 	if g.Type == ShareType {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	var listed []model.TopicPartition
 	for _, p := range g.Partitions {
@@ -151,13 +151,13 @@ func totalLag(committed, end Offsets) *int64 {
 
 // addTimeLag reads one batch from each lagging partition.
 func (a *Admin) addTimeLag(ctx context.Context, partitions []PartitionLag, start Offsets) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	topics, err := a.topicsOf(ctx, sortedPartitions(start))
+	topics, err := a.topicsOf(ctx, SortedPartitions(start))
 	if err != nil {
 		return err
 	}
-	return cmp.Or(forEach(len(partitions), func(i int) error {
+	return cmp.Or(ForEach(len(partitions), func(i int) error {
 		p := &partitions[i]
 		if p.Lag == nil || *p.Lag == 0 {
 			p.LagMs = p.Lag
@@ -210,7 +210,7 @@ func (a *Admin) ListGroups(ctx context.Context) (list []GroupSummary, warnings [
 		warnings = append(warnings, "groups may be missing: "+err.Error())
 	}
 	groups := make([]Group, len(list))
-	errs := forEach(len(list), func(i int) (err error) {
+	errs := ForEach(len(list), func(i int) (err error) {
 		if list[i].Type == ShareType {
 			return a.summarizeShareGroup(ctx, &list[i])
 		}
@@ -221,13 +221,13 @@ func (a *Admin) ListGroups(ctx context.Context) (list []GroupSummary, warnings [
 	for _, g := range groups {
 		maps.Copy(all, g.committed)
 	}
-	end, err := a.listOffsets(ctx, sortedPartitions(all), latestTimestamp)
+	end, err := a.ListOffsets(ctx, SortedPartitions(all), LatestTimestamp)
 	for i, g := range groups {
 		switch s := &list[i]; {
 		case errs[i] == nil && s.Type == ShareType:
 		case errs[i] == nil:
 			s.State, s.Members, s.Lag = g.State, new(int64(len(g.Members))), totalLag(g.committed, end)
-			for _, tp := range sortedPartitions(g.committed) {
+			for _, tp := range SortedPartitions(g.committed) {
 				s.Topics = append(s.Topics, tp.Topic)
 			}
 			s.Topics = slices.Compact(s.Topics)
@@ -243,7 +243,7 @@ func (a *Admin) ListGroups(ctx context.Context) (list []GroupSummary, warnings [
 
 // GroupListing returns the ID, type, state and protocol of all groups, sorted by ID. With an error, some may be missing.
 func (a *Admin) GroupListing(ctx context.Context) ([]GroupSummary, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	byID := map[string]GroupSummary{}
 	err := Retry(ctx, func() (first error) {

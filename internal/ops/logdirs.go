@@ -31,15 +31,15 @@ type DirMove struct {
 
 // DescribeLogDirs queries brokers for all their replicas, and returns a response or an error for each broker.
 func (a *Admin) DescribeLogDirs(ctx context.Context, brokers []int32) ([]*kmsg.DescribeLogDirsResponse, []error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	responses := make([]*kmsg.DescribeLogDirsResponse, len(brokers))
-	return responses, forEach(len(brokers), func(i int) (err error) {
+	return responses, ForEach(len(brokers), func(i int) (err error) {
 		if responses[i], err = kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, a.cl.Broker(int(brokers[i]))); err == nil {
 			err = kerr.ErrorForCode(responses[i].ErrorCode)
 		}
 		if err != nil {
-			return onCluster(fmt.Errorf("log directories of broker %d: %w", brokers[i], err), acl.Describe)
+			return OnCluster(fmt.Errorf("log directories of broker %d: %w", brokers[i], err), acl.Describe)
 		}
 		return nil
 	})
@@ -176,7 +176,7 @@ func (a *Admin) Cordon(ctx context.Context, broker model.BrokerID, dir string, c
 	defer cancel()
 	return true, Retry(ctx, func() error {
 		if configs, err = a.Configs(ctx, resource); err == nil && slices.ContainsFunc(list(cordonedDirs), same) != cordon {
-			return codeErrorf(kerr.RequestTimedOut, "broker %d has not applied %s yet", broker, cordonedDirs)
+			return CodeErrorf(kerr.RequestTimedOut, "broker %d has not applied %s yet", broker, cordonedDirs)
 		}
 		return err
 	})
@@ -199,5 +199,5 @@ func (a *Admin) alterLogDirs(ctx context.Context, moves []DirMove) (first error)
 			}
 		}
 	}
-	return onCluster(first, acl.Alter)
+	return OnCluster(first, acl.Alter)
 }

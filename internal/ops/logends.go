@@ -41,16 +41,16 @@ func (a *Admin) LogBounds(ctx context.Context, bound Bound, epochs map[model.Top
 	if len(epochs) == 0 {
 		return ends, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	req, timestamp := kmsg.NewPtrListOffsetsRequest(), int64(latestTimestamp)
+	req, timestamp := kmsg.NewPtrListOffsetsRequest(), int64(LatestTimestamp)
 	switch bound {
 	case LastStable:
 		req.IsolationLevel = 1
 	case LogStart:
-		timestamp = earliestTimestamp
+		timestamp = EarliestTimestamp
 	}
-	for _, tp := range sortedPartitions(epochs) {
+	for _, tp := range SortedPartitions(epochs) {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})
 		}
@@ -67,7 +67,7 @@ func (a *Admin) LogBounds(ctx context.Context, bound Bound, epochs map[model.Top
 			for _, p := range t.Partitions {
 				tp := model.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-					first = cmp.Or(first, requires(fmt.Errorf("listing the offsets of %v: %w", tp, err), acl.Describe, acl.Topic, t.Topic))
+					first = cmp.Or(first, Requires(fmt.Errorf("listing the offsets of %v: %w", tp, err), acl.Describe, acl.Topic, t.Topic))
 				} else if _, requested := epochs[tp]; requested && p.Offset >= 0 {
 					ends[tp] = LogEnd{p.Offset, p.LeaderEpoch}
 				}
@@ -75,18 +75,10 @@ func (a *Admin) LogBounds(ctx context.Context, bound Bound, epochs map[model.Top
 		}
 	}
 	if first == nil && len(ends) < len(epochs) {
-		first = fmt.Errorf("listing offsets: %w", errNoResult)
+		first = fmt.Errorf("listing offsets: %w", ErrNoResult)
 	}
 	return ends, first
 }
-
-// LogRanges returns the log start offsets and high watermarks. With an error, some are missing.
-func (a *Admin) LogRanges(ctx context.Context, tps []model.TopicPartition) (start, end Offsets, err error) {
-	return a.logRanges(ctx, tps)
-}
-
-// ForEach calls do for 0 to n-1, RequestsInFlight at a time, and returns each call's error.
-func ForEach(n int, do func(i int) error) []error { return forEach(n, do) }
 
 // DeletesRecords reports whether a config change can delete records. An unknown value counts as a risk.
 func DeletesRecords(name string, before, after *string) bool {

@@ -74,7 +74,7 @@ func (a *Admin) AwaitReadableLog(ctx context.Context, limit time.Duration) error
 }
 
 func (a *Admin) repairMetadata(ctx context.Context, r controller.RepairMetadata) (out controller.RepairMetadataResponse, err error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	field, _ := json.Marshal(r) // strings and booleans only
@@ -84,10 +84,10 @@ func (a *Admin) repairMetadata(ctx context.Context, r controller.RepairMetadata)
 		if resp, err = req.RequestWith(ctx, a.to); err != nil {
 			return err
 		}
-		return responseError(resp.ErrorCode, resp.ErrorMessage)
+		return ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	})
 	if err != nil {
-		return out, requires(err, acl.Alter, acl.Cluster, acl.ClusterName)
+		return out, Requires(err, acl.Alter, acl.Cluster, acl.ClusterName)
 	}
 	err = errors.New("the active controller cannot repair metadata: it runs Apache Kafka or an older Tidemark release; " +
 		"upgrade all controllers first")

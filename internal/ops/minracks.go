@@ -22,7 +22,7 @@ func (a *Admin) UnderMinRacks(ctx context.Context, topics []TopicState, configs 
 	if !img.RequiresRacks() {
 		return nil, nil
 	}
-	if err := a.addBrokers(ctx, img); err != nil {
+	if err := a.AddBrokers(ctx, img); err != nil {
 		return nil, err
 	}
 	under := map[model.TopicPartition]bool{}

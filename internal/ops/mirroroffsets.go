@@ -24,7 +24,7 @@ func (a *Admin) MarkedOffsets(ctx context.Context, group string) (Commits, error
 	req.Groups = append(req.Groups, g)
 	resp, err := req.RequestWith(ctx, a.cl)
 	if err != nil || len(resp.Groups) != 1 {
-		return nil, cmp.Or(err, errNoResult)
+		return nil, cmp.Or(err, ErrNoResult)
 	}
 	commits := Commits{}
 	err = kerr.ErrorForCode(resp.Groups[0].ErrorCode)
@@ -43,7 +43,7 @@ func (a *Admin) MarkedOffsets(ctx context.Context, group string) (Commits, error
 		}
 	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, requires(fmt.Errorf("group %s: %w", legible.Line(group), err), acl.Describe, acl.Group, group)
+		return nil, Requires(fmt.Errorf("group %s: %w", legible.Line(group), err), acl.Describe, acl.Group, group)
 	}
 	return commits, nil
 }
@@ -52,7 +52,7 @@ func (a *Admin) MarkedOffsets(ctx context.Context, group string) (Commits, error
 func (a *Admin) CopyOffsets(ctx context.Context, group string, commits Commits, topicID func(string) model.TopicID) error {
 	req, names := kmsg.NewPtrOffsetCommitRequest(), map[model.TopicID]string{}
 	req.Group = group
-	for _, tp := range sortedPartitions(commits) {
+	for _, tp := range SortedPartitions(commits) {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: tp.Topic, TopicID: topicID(tp.Topic)})
 			names[topicID(tp.Topic)] = tp.Topic
@@ -70,11 +70,11 @@ func (a *Admin) CopyOffsets(ctx context.Context, group string, commits Commits, 
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			results++
-			err = cmp.Or(err, requires(kerr.ErrorForCode(p.ErrorCode), acl.Read, acl.Topic, cmp.Or(t.Topic, names[t.TopicID])))
+			err = cmp.Or(err, Requires(kerr.ErrorForCode(p.ErrorCode), acl.Read, acl.Topic, cmp.Or(t.Topic, names[t.TopicID])))
 		}
 	}
 	if err == nil && results < len(commits) {
-		return errNoResult
+		return ErrNoResult
 	}
 	return commitError(err, group)
 }

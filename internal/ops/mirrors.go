@@ -26,7 +26,7 @@ var ErrNoMirrors = errors.New("the cluster does not support mirrors: it runs Apa
 
 // AlterMirror sends a request to the active controller until all of it is committed, and returns the last result of each topic.
 func (a *Admin) AlterMirror(ctx context.Context, r mirror.Request) (results []mirror.TopicResult, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*coordinatorTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*CoordinatorTimeout)
 	defer cancel()
 	field, _ := json.Marshal(r)  // strings and numbers only
 	changed := map[string]bool{} // by any of the requests
@@ -38,7 +38,7 @@ func (a *Admin) AlterMirror(ctx context.Context, r mirror.Request) (results []mi
 			if err != nil {
 				return err
 			}
-			if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+			if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 				return err
 			}
 			var out mirror.Response
@@ -56,7 +56,7 @@ func (a *Admin) AlterMirror(ctx context.Context, r mirror.Request) (results []mi
 			return err
 		})
 	}
-	return results, onCluster(err, acl.Alter)
+	return results, OnCluster(err, acl.Alter)
 }
 
 // brokerStatus reads a path of one broker's admin API, which requires an operation on the cluster.
@@ -66,7 +66,7 @@ func brokerStatus(ctx context.Context, broker kmsg.Requestor, path string, query
 		return err
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return onCluster(err, needs)
+		return OnCluster(err, needs)
 	}
 	code, body, err := peer.DecodeStatus(resp)
 	var failure struct{ Error string }
@@ -94,7 +94,7 @@ func (a *Admin) Mirror(ctx context.Context, name string) (report.Mirror, error) 
 	var all []report.Mirror
 	err := brokerStatus(ctx, a.to, "/v1/mirrors", url.Values{"mirror": {name}}, acl.Describe, &all)
 	if err == nil && len(all) != 1 {
-		err = errNoResult
+		err = ErrNoResult
 	}
 	if err != nil {
 		return report.Mirror{}, err
@@ -121,19 +121,19 @@ type SourceCheck struct {
 // CheckSource has every live broker connect to the source, because each has its own credentials and routes. One of them
 // also checks the permissions.
 func (a *Admin) CheckSource(ctx context.Context, c SourceCheck) (report.MirrorCheck, error) {
-	ids, err := a.liveBrokers(ctx)
+	ids, err := a.LiveBrokers(ctx)
 	if err != nil {
 		return report.MirrorCheck{}, err
 	}
 	results := make([]report.MirrorCheck, len(ids))
-	for i, err := range forEach(len(ids), func(i int) error {
+	for i, err := range ForEach(len(ids), func(i int) error {
 		c := c
 		c.Quick = c.Quick || i > 0
 		text, _ := json.Marshal(c) // strings and numbers only
 		if len(url.QueryEscape(string(text))) > 4000 {
 			return errors.New("the patterns and configs are too long; use shorter patterns")
 		}
-		return brokerStatus(ctx, a.node(ids[i]), "/v1/mirror-check", url.Values{"check": {string(text)}}, acl.Alter, &results[i])
+		return brokerStatus(ctx, a.Node(ids[i]), "/v1/mirror-check", url.Values{"check": {string(text)}}, acl.Alter, &results[i])
 	}) {
 		if _, denied := errors.AsType[*AuthorizationError](err); denied {
 			return report.MirrorCheck{}, err
@@ -183,7 +183,7 @@ func (a *Admin) VerifyMirrorTopic(ctx context.Context, name, topic string, progr
 	for step := (&VerifyStep{Mirror: name, Topic: topic}); step != nil; {
 		var v Verified
 		text, _ := json.Marshal(step) // strings and numbers only
-		limited, cancel := context.WithTimeout(ctx, 2*coordinatorTimeout)
+		limited, cancel := context.WithTimeout(ctx, 2*CoordinatorTimeout)
 		err := Retry(limited, func() error {
 			return brokerStatus(limited, a.to, "/v1/mirror-verify", url.Values{"step": {string(text)}}, acl.Alter, &v)
 		})
@@ -223,9 +223,32 @@ func (a *Admin) checkNotMirrored(ctx context.Context, topic string) error {
 	for _, listed := range all {
 		m, _ := a.Mirror(ctx, listed.Name)
 		if slices.ContainsFunc(m.Topics, func(t report.MirrorTopic) bool { return t.Topic == topic && t.State != mirror.Promoted }) {
-			return codeErrorf(kerr.PolicyViolation, "topic %s is a read-only topic of mirror %s; change it in the source, or promote "+
+			return CodeErrorf(kerr.PolicyViolation, "topic %s is a read-only topic of mirror %s; change it in the source, or promote "+
 				"the topic first", topic, m.Name)
 		}
 	}
 	return nil
+}
+
+// ProblemsError joins the problems of a source check, or returns nil.
+func ProblemsError(problems []report.MirrorProblem) error {
+	var all []error
+	for _, p := range problems[:min(len(problems), 10)] {
+		all = append(all, &BrokerError{kerr.InvalidRequest, p.String()})
+	}
+	if more := len(problems) - len(all); more > 0 {
+		all = append(all, fmt.Errorf("and %d more problems", more))
+	}
+	return errors.Join(all...)
+}
+
+// TopicsError joins the errors of the topics that a mirror request has rejected, or returns nil.
+func TopicsError(results []mirror.TopicResult) error {
+	var problems []report.MirrorProblem
+	for _, r := range results {
+		if r.Error != "" {
+			problems = append(problems, report.MirrorProblem{Topic: r.Name, Message: r.Error})
+		}
+	}
+	return ProblemsError(problems)
 }

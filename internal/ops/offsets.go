@@ -18,8 +18,8 @@ import (
 
 // The special timestamps of ListOffsets.
 const (
-	latestTimestamp   = -1
-	earliestTimestamp = -2
+	LatestTimestamp   = -1
+	EarliestTimestamp = -2
 )
 
 // Position is a place in a partition's log. The zero value is offset 0.
@@ -30,8 +30,8 @@ type Position struct {
 
 // The log start offset and the high watermark.
 var (
-	Earliest = Position{earliestTimestamp, true}
-	Latest   = Position{latestTimestamp, true}
+	Earliest = Position{EarliestTimestamp, true}
+	Latest   = Position{LatestTimestamp, true}
 )
 
 // AtOffset is the same offset in every partition.
@@ -55,7 +55,8 @@ func (o Offsets) lookup(tp model.TopicPartition) *int64 {
 	return nil
 }
 
-func sortedPartitions[V any](m map[model.TopicPartition]V) []model.TopicPartition {
+// SortedPartitions returns the keys of m in order.
+func SortedPartitions[V any](m map[model.TopicPartition]V) []model.TopicPartition {
 	return slices.SortedFunc(maps.Keys(m), model.TopicPartition.Compare)
 }
 
@@ -65,8 +66,8 @@ type Selection struct {
 	Partitions []int32
 }
 
-// expand lists the selected partitions in order, and rejects those that do not exist.
-func (a *Admin) expand(ctx context.Context, selections ...Selection) ([]model.TopicPartition, error) {
+// Expand lists the selected partitions in order, and rejects those that do not exist.
+func (a *Admin) Expand(ctx context.Context, selections ...Selection) ([]model.TopicPartition, error) {
 	set := map[model.TopicPartition]bool{}
 	for _, s := range selections {
 		t, err := a.Topic(ctx, s.Topic)
@@ -78,13 +79,13 @@ func (a *Admin) expand(ctx context.Context, selections ...Selection) ([]model.To
 		}
 		for _, p := range s.Partitions {
 			if _, ok := t.Partitions[p]; !ok {
-				return nil, codeErrorf(kerr.UnknownTopicOrPartition, "topic %s has no partition %d; its last partition is %d",
+				return nil, CodeErrorf(kerr.UnknownTopicOrPartition, "topic %s has no partition %d; its last partition is %d",
 					s.Topic, p, len(t.Partitions)-1)
 			}
 			set[model.TopicPartition{Topic: s.Topic, Partition: p}] = true
 		}
 	}
-	return sortedPartitions(set), nil
+	return SortedPartitions(set), nil
 }
 
 func (a *Admin) topicsOf(ctx context.Context, tps []model.TopicPartition) (kadm.TopicDetails, error) {
@@ -98,9 +99,9 @@ func (a *Admin) topicsOf(ctx context.Context, tps []model.TopicPartition) (kadm.
 	return a.adm.ListTopicsWithInternal(ctx, set.Topics()...)
 }
 
-// listOffsets returns the offsets that it could read, and the first failure. It skips
+// ListOffsets returns the offsets that it could read, and the first failure. It skips
 // offline partitions, for which the client would retry until the timeout.
-func (a *Admin) listOffsets(ctx context.Context, tps []model.TopicPartition, timestamp int64) (Offsets, error) {
+func (a *Admin) ListOffsets(ctx context.Context, tps []model.TopicPartition, timestamp int64) (Offsets, error) {
 	found := Offsets{}
 	return found, a.queryOffsets(ctx, tps, timestamp, found.add)
 }
@@ -113,7 +114,7 @@ func (o Offsets) add(tp model.TopicPartition, p kmsg.ListOffsetsResponseTopicPar
 }
 
 func (a *Admin) queryOffsets(ctx context.Context, tps []model.TopicPartition, timestamp int64, found listed) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	topics, err := a.topicsOf(ctx, tps)
 	if err != nil {
@@ -142,7 +143,7 @@ func (a *Admin) queryOffsets(ctx context.Context, tps []model.TopicPartition, ti
 
 // OffsetsAt returns the offsets for a timestamp of ListOffsets, -1 where there is none. With an error, some are missing.
 func (a *Admin) OffsetsAt(ctx context.Context, tps []model.TopicPartition, timestamp int64) (Offsets, error) {
-	return a.listOffsets(ctx, tps, timestamp)
+	return a.ListOffsets(ctx, tps, timestamp)
 }
 
 func (found listed) collect(shards []kgo.ResponseShard) (first error) {
@@ -165,16 +166,16 @@ func (found listed) collect(shards []kgo.ResponseShard) (first error) {
 	return first
 }
 
-// logRanges returns the log start offsets and high watermarks, like listOffsets.
-func (a *Admin) logRanges(ctx context.Context, tps []model.TopicPartition) (start, end Offsets, err error) {
-	start, startErr := a.listOffsets(ctx, tps, earliestTimestamp)
-	end, err = a.listOffsets(ctx, sortedPartitions(start), latestTimestamp)
+// LogRanges returns the log start offsets and high watermarks, like ListOffsets.
+func (a *Admin) LogRanges(ctx context.Context, tps []model.TopicPartition) (start, end Offsets, err error) {
+	start, startErr := a.ListOffsets(ctx, tps, EarliestTimestamp)
+	end, err = a.ListOffsets(ctx, SortedPartitions(start), LatestTimestamp)
 	return start, end, cmp.Or(startErr, err)
 }
 
-// resolve turns a position into an offset for each partition of end. Because end was read
+// Resolve turns a position into an offset for each partition of end. Because end was read
 // first, a record that arrives meanwhile is never skipped or deleted.
-func (a *Admin) resolve(ctx context.Context, at Position, end Offsets) (Offsets, error) {
+func (a *Admin) Resolve(ctx context.Context, at Position, end Offsets) (Offsets, error) {
 	out := maps.Clone(end)
 	if !at.lookup {
 		for tp := range out {
@@ -182,11 +183,27 @@ func (a *Admin) resolve(ctx context.Context, at Position, end Offsets) (Offsets,
 		}
 		return out, nil
 	}
-	found, err := a.listOffsets(ctx, sortedPartitions(end), at.value)
+	found, err := a.ListOffsets(ctx, SortedPartitions(end), at.value)
 	for tp, offset := range found {
 		if offset >= 0 {
 			out[tp] = min(offset, end[tp])
 		}
 	}
 	return out, err
+}
+
+// OffsetRange is the offsets [From, To) of a partition.
+type OffsetRange struct {
+	Partition int32 `json:"partition"`
+	From      int64 `json:"from"`
+	To        int64 `json:"to"`
+}
+
+// TopicRange returns the log start offsets and high watermarks of a topic.
+func (a *Admin) TopicRange(ctx context.Context, topic string) (start, end Offsets, err error) {
+	tps, err := a.Expand(ctx, Selection{Topic: topic})
+	if err != nil {
+		return nil, nil, err
+	}
+	return a.LogRanges(ctx, tps)
 }

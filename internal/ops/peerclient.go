@@ -49,7 +49,7 @@ func Connect(seeds []string, o peer.Options) (*Admin, error) { return ConnectWit
 // requests. memory returns the memory of each connection.
 func ConnectWithin(seeds []string, o peer.Options, memory func() peer.ResponseMemory) (*Admin, error) {
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, readTimeout/2)
+		ctx, cancel := context.WithTimeout(ctx, ReadTimeout/2)
 		defer cancel()
 		nc, err := o.Env.Dial(ctx, addr)
 		if err != nil {

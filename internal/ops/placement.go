@@ -28,8 +28,8 @@ var ErrNotEnforced = errors.New("not all controllers support replica placement: 
 // ErrAbandoned means that an operation ended without reaching its target.
 var ErrAbandoned = errors.New("the operation did not complete")
 
-// queryPlacement returns nil if the active controller doesn't support placement.
-func (a *Admin) queryPlacement(ctx context.Context, q placement.Query) (st *placement.Status, err error) {
+// QueryPlacement returns nil if the active controller doesn't support placement.
+func (a *Admin) QueryPlacement(ctx context.Context, q placement.Query) (st *placement.Status, err error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{}
 	field, _ := json.Marshal(q) // strings and numbers only
@@ -51,7 +51,7 @@ func enforced(st *placement.Status) bool { return st != nil && len(st.OutdatedCo
 // PlacementStatus returns the brokers, the running reassignments and the controller's plan. It
 // works with any controller.
 func (a *Admin) PlacementStatus(ctx context.Context, q placement.Query) (*placement.Status, error) {
-	if st, err := a.queryPlacement(ctx, q); st != nil || err != nil {
+	if st, err := a.QueryPlacement(ctx, q); st != nil || err != nil {
 		return st, err
 	}
 	s, err := a.snapshot(ctx)
@@ -67,7 +67,7 @@ func (a *Admin) RequireEnforcement(ctx context.Context, changes Intent) error {
 		if value == nil || !placement.IsKey(name) {
 			continue
 		}
-		st, err := a.queryPlacement(ctx, placement.Query{Limit: 1})
+		st, err := a.QueryPlacement(ctx, placement.Query{Limit: 1})
 		if err == nil && (st == nil || !enforced(st) && name != placement.PausedKey) {
 			err = ErrNotEnforced
 		}
@@ -83,7 +83,7 @@ func (a *Admin) WriteIntent(ctx context.Context, changes Intent, validateOnly bo
 	}
 	err := a.alterConfigs(ctx, uncheckedPlan(ClusterConfigs(), changes), validateOnly)
 	if _, denied := errors.AsType[*AuthorizationError](err); denied { // the response doesn't say which one is missing
-		return codeErrorf(kerr.ClusterAuthorizationFailed, "not authorized: requires %s and %s on the cluster",
+		return CodeErrorf(kerr.ClusterAuthorizationFailed, "not authorized: requires %s and %s on the cluster",
 			acl.Alter, acl.AlterConfigs)
 	}
 	if rejection, ok := errors.AsType[*BrokerError](err); ok {
@@ -113,7 +113,7 @@ func (a *Admin) PlanPlacement(ctx context.Context, changes Intent, lowered map[s
 			return nil, err
 		}
 	}
-	st, err := a.queryPlacement(ctx, placement.Query{DryRun: changes, MinISR: lowered})
+	st, err := a.QueryPlacement(ctx, placement.Query{DryRun: changes, MinISR: lowered})
 	if p.ClientDriven = !enforced(st); err == nil && p.ClientDriven {
 		p.driver = newDriver(a, p.requested)
 	}
@@ -180,7 +180,7 @@ func (p *Placement) Close(ctx context.Context) error {
 	if !p.ClientDriven {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReadTimeout)
 	defer cancel()
 	return p.driver.throttle.restore(ctx)
 }
@@ -198,7 +198,7 @@ func (p *Placement) Poll(ctx context.Context) (st *placement.Status, finished bo
 	if p.ClientDriven {
 		return p.driver.advance(ctx)
 	}
-	if st, err = p.admin.queryPlacement(ctx, placement.Query{Limit: 1}); err != nil {
+	if st, err = p.admin.QueryPlacement(ctx, placement.Query{Limit: 1}); err != nil {
 		return nil, false, err
 	}
 	if st == nil {
@@ -222,7 +222,7 @@ func (p *Placement) Poll(ctx context.Context) (st *placement.Status, finished bo
 
 // verifyFactors distinguishes completion from cancellation, which both delete the intent.
 func (p *Placement) verifyFactors(ctx context.Context) error {
-	st, err := p.admin.queryPlacement(ctx, placement.Query{DryRun: p.changes})
+	st, err := p.admin.QueryPlacement(ctx, placement.Query{DryRun: p.changes})
 	if st != nil && slices.ContainsFunc(st.Plan.Changes, func(c placement.Change) bool {
 		return p.requested.Factors[c.TopicID] > 0 && len(c.From) != len(c.To)
 	}) {
@@ -244,7 +244,7 @@ func (a *Admin) Brokers(ctx context.Context) ([]Broker, error) {
 		return nil, err
 	}
 	img, list := metadata.Empty(), make([]Broker, len(st.Brokers))
-	err = a.addBrokers(ctx, img)
+	err = a.AddBrokers(ctx, img)
 	for i, b := range st.Brokers {
 		if list[i].BrokerStatus = b; img.Brokers[b.ID] != nil {
 			list[i].Address = img.Brokers[b.ID].Endpoints[0].Address()
@@ -256,7 +256,7 @@ func (a *Admin) Brokers(ctx context.Context) ([]Broker, error) {
 // InSync counts a broker's replicas, and those of them that are in the ISR while it is online.
 func (a *Admin) InSync(ctx context.Context, id model.BrokerID) (inSync, replicas int, err error) {
 	img := metadata.Empty()
-	err = errors.Join(a.addBrokers(ctx, img), a.addTopics(ctx, img))
+	err = errors.Join(a.AddBrokers(ctx, img), a.AddTopics(ctx, img))
 	for _, t := range img.Topics.ByID {
 		for _, p := range t.Partitions {
 			if slices.Contains(p.Replicas, id) {

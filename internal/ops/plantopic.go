@@ -18,5 +18,5 @@ func (a *Admin) PlanTopicCreation(ctx context.Context, t NewTopic) (NewTopic, er
 	if r.NumPartitions > 0 { // reported only with DESCRIBE_CONFIGS
 		t.Partitions, t.ReplicationFactor = r.NumPartitions, r.ReplicationFactor
 	}
-	return t, requires(err, acl.Create, acl.Topic, t.Name)
+	return t, Requires(err, acl.Create, acl.Topic, t.Name)
 }

@@ -52,6 +52,9 @@ type QuorumNode struct {
 	listener *metadata.Endpoint
 }
 
+// Listener returns the controller listener, or nil if the leader does not report it.
+func (n QuorumNode) Listener() *metadata.Endpoint { return n.listener }
+
 // RoleObserver is the role of a node that does not vote.
 const RoleObserver = "observer"
 
@@ -93,13 +96,13 @@ func describeQuorum(ctx context.Context, cl kmsg.Requestor) (*kmsg.DescribeQuoru
 
 // DescribeQuorum returns the active controller's response, which has exactly one partition.
 func (a *Admin) DescribeQuorum(ctx context.Context) (resp *kmsg.DescribeQuorumResponse, err error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	if err := Retry(ctx, func() (err error) {
 		resp, err = describeQuorum(ctx, a.to)
 		return err
 	}); err != nil {
-		return nil, onCluster(fmt.Errorf("no response from an active controller; run tidemark explain: %w", err), acl.Describe)
+		return nil, OnCluster(fmt.Errorf("no response from an active controller; run tidemark explain: %w", err), acl.Describe)
 	}
 	return resp, nil
 }

@@ -31,7 +31,7 @@ func (a *Admin) Quotas(ctx context.Context, e QuotaEntity, anyOf []string, stric
 	if err != nil {
 		return nil, err
 	}
-	return resp.Entries, onCluster(responseError(resp.ErrorCode, resp.ErrorMessage), acl.DescribeConfigs)
+	return resp.Entries, OnCluster(ResponseError(resp.ErrorCode, resp.ErrorMessage), acl.DescribeConfigs)
 }
 
 // AlterQuotas sets and removes quotas of one entity.
@@ -48,9 +48,9 @@ func (a *Admin) alterQuotas(ctx context.Context, e QuotaEntity, changes []kmsg.A
 		return err
 	}
 	if len(resp.Entries) != 1 {
-		return errNoResult
+		return ErrNoResult
 	}
-	return onCluster(responseError(resp.Entries[0].ErrorCode, resp.Entries[0].ErrorMessage), acl.AlterConfigs)
+	return OnCluster(ResponseError(resp.Entries[0].ErrorCode, resp.Entries[0].ErrorMessage), acl.AlterConfigs)
 }
 
 // QuotaComponent is a part of a QuotaEntity. A nil name is the default of its type.

@@ -38,7 +38,7 @@ func (a *Admin) snapshotWithIntent(ctx context.Context) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	st, err := a.queryPlacement(ctx, placement.Query{Limit: 1})
+	st, err := a.QueryPlacement(ctx, placement.Query{Limit: 1})
 	if st != nil {
 		s.Intent = placement.ParseIntent(st.Intent)
 	}
@@ -187,7 +187,7 @@ func (a *Admin) MoveReplicas(ctx context.Context, moves []DirMove, limit time.Du
 	retry, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return Retry(retry, func() error {
-		ctx, cancel := context.WithTimeout(ctx, readTimeout)
+		ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 		defer cancel()
 		return a.alterLogDirs(ctx, moves)
 	})
@@ -229,18 +229,18 @@ func (a *Admin) reassign(ctx context.Context, targets []Assignment, allowFactorC
 		if err != nil {
 			return err
 		}
-		err = responseError(resp.ErrorCode, resp.ErrorMessage)
+		err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 || p.ErrorCode == kerr.NoReassignmentInProgress.Code {
 					accepted++
 				} else if err == nil {
-					err = fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, responseError(p.ErrorCode, p.ErrorMessage))
+					err = fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, ResponseError(p.ErrorCode, p.ErrorMessage))
 				}
 			}
 		}
 		if err != nil {
-			return onCluster(fmt.Errorf("%w (%d of %d partitions were accepted)", err, accepted, len(targets)), acl.Alter)
+			return OnCluster(fmt.Errorf("%w (%d of %d partitions were accepted)", err, accepted, len(targets)), acl.Alter)
 		}
 	}
 	return nil

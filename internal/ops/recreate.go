@@ -26,8 +26,8 @@ func (a *Admin) RecreatePartitions(ctx context.Context, r controller.RecreatePar
 	if err != nil {
 		return nil, err
 	}
-	if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return nil, onCluster(err, acl.Alter)
+	if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return nil, OnCluster(err, acl.Alter)
 	}
 	err = ErrRecreateUnsupported
 	resp.UnknownTags.Each(func(tag uint32, field []byte) {

@@ -39,10 +39,10 @@ type RelaxationPlan struct {
 // PlanRackRelaxation lists the topics that have an ISR in too few racks. An empty topic selects all.
 func (a *Admin) PlanRackRelaxation(ctx context.Context, topic string) (RelaxationPlan, error) {
 	img := metadata.Empty()
-	if err := a.addBrokers(ctx, img); err != nil {
+	if err := a.AddBrokers(ctx, img); err != nil {
 		return RelaxationPlan{}, err
 	}
-	if err := a.addTopics(ctx, img); err != nil {
+	if err := a.AddTopics(ctx, img); err != nil {
 		return RelaxationPlan{}, err
 	}
 	if t := img.Topics.ByName[topic]; t != nil {
@@ -50,7 +50,7 @@ func (a *Admin) PlanRackRelaxation(ctx context.Context, topic string) (Relaxatio
 	} else if topic != "" {
 		return RelaxationPlan{}, fmt.Errorf("topic %s: %w", topic, kerr.UnknownTopicOrPartition)
 	}
-	minISRs, err := a.minISRs(ctx, img)
+	minISRs, err := a.MinISRs(ctx, img)
 	if err != nil {
 		return RelaxationPlan{}, err
 	}

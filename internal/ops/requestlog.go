@@ -16,7 +16,7 @@ import (
 
 // SelectLiveBrokers returns ids, or all live brokers if ids is empty. It fails if one of ids is not live.
 func (a *Admin) SelectLiveBrokers(ctx context.Context, ids []int32) ([]int32, error) {
-	live, err := a.liveBrokers(ctx)
+	live, err := a.LiveBrokers(ctx)
 	if err != nil || len(ids) == 0 {
 		return live, err
 	}
@@ -36,8 +36,8 @@ func (a *Admin) SwitchRequestLog(ctx context.Context, brokers []int32, s *reques
 		values = s.Values()
 		values[requestlog.Logger] = "DEBUG"
 	}
-	errs := forEach(len(brokers), func(i int) error {
-		ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	errs := ForEach(len(brokers), func(i int) error {
+		ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 		defer cancel()
 		r := LoggerConfigs(brokers[i])
 		resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: r.kind, ResourceName: r.name}
@@ -47,9 +47,9 @@ func (a *Admin) SwitchRequestLog(ctx context.Context, brokers []int32, s *reques
 		}
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources, req.ValidateOnly = append(req.Resources, resource), validateOnly
-		resp, err := req.RequestWith(ctx, a.node(brokers[i]))
+		resp, err := req.RequestWith(ctx, a.Node(brokers[i]))
 		if err == nil && len(resp.Resources) == 1 {
-			err = responseError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+			err = ResponseError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
 		}
 		switch {
 		case err == nil || s == nil && errors.Is(err, kerr.InvalidConfig): // it has no request log to stop

@@ -63,14 +63,14 @@ func (a *Admin) PlanOffsetReset(ctx context.Context, r OffsetReset) (ResetPlan, 
 			known[tp] = p.Start
 		}
 	}
-	tps, err := a.expand(ctx, r.selections(known)...)
+	tps, err := a.Expand(ctx, r.selections(known)...)
 	if err != nil {
 		return plan, err
 	}
 	if len(tps) == 0 {
 		return plan, fmt.Errorf("group %s has no committed offsets; specify a topic", legible.Line(r.Group))
 	}
-	start, end, err := a.logRanges(ctx, tps)
+	start, end, err := a.LogRanges(ctx, tps)
 	if err != nil {
 		return plan, err
 	}
@@ -114,7 +114,7 @@ func (a *Admin) groupToReset(ctx context.Context, r OffsetReset, plan *ResetPlan
 			plan.Warnings[0] += " as a consumer group; for a share group, use --type share"
 		}
 	case err == nil && r.Type != "" && (r.Type == ShareType) != (g.Type == ShareType):
-		err = codeErrorf(kerr.GroupIDNotFound, "group %s is not a %s group; its type is %s", r.Group, r.Type, g.Type)
+		err = CodeErrorf(kerr.GroupIDNotFound, "group %s is not a %s group; its type is %s", r.Group, r.Type, g.Type)
 	}
 	if g.Type == ShareType {
 		plan.Type = ShareType
@@ -129,7 +129,7 @@ func (r OffsetReset) checkEpochTime(end Offsets, now time.Time) error {
 		return nil
 	}
 	if t, ok := OffsetAsTime(r.To.value, now); ok {
-		return codeErrorf(kerr.OffsetOutOfRange, "offset %d is beyond the log end, and looks like the time %s; "+
+		return CodeErrorf(kerr.OffsetOutOfRange, "offset %d is beyond the log end, and looks like the time %s; "+
 			"specify that time (in the CLI, @%d), or latest for the log end", r.To.value, t.Format(time.RFC3339), t.UnixMilli())
 	}
 	return nil
@@ -155,7 +155,7 @@ func (r OffsetReset) selections(committed Offsets) (out []Selection) {
 	case len(r.Topics) > 0:
 		return r.Topics
 	}
-	for _, tp := range sortedPartitions(source) {
+	for _, tp := range SortedPartitions(source) {
 		if len(out) == 0 || out[len(out)-1].Topic != tp.Topic {
 			out = append(out, Selection{Topic: tp.Topic})
 		}
@@ -175,7 +175,7 @@ func (a *Admin) resetTargets(ctx context.Context, r OffsetReset, committed, star
 		return a.resolveForChange(ctx, *r.To, start, end)
 	}
 	targets := Offsets{}
-	for _, tp := range sortedPartitions(end) {
+	for _, tp := range SortedPartitions(end) {
 		offset, ok := committed[tp]
 		if !ok && r.OrLatest {
 			offset = end[tp]
@@ -203,7 +203,7 @@ func (a *Admin) ResetOffsets(ctx context.Context, plan ResetPlan) error {
 	}
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup):
-		return codeErrorf(kerr.NonEmptyGroup, "a consumer joined group %s after the reset was planned; stop it and retry", plan.Group)
+		return CodeErrorf(kerr.NonEmptyGroup, "a consumer joined group %s after the reset was planned; stop it and retry", plan.Group)
 	case err != nil && done > 0:
 		return fmt.Errorf("only %d of %d offsets were reset: %w", done, len(plan.Offsets), err)
 	}

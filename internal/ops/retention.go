@@ -25,7 +25,7 @@ const defaultRetention = 7 * 24 * time.Hour
 
 // ExpiryOf assumes Kafka's default if it cannot read the topic's configs.
 func (a *Admin) ExpiryOf(ctx context.Context, topic string) Expiry {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	configs, err := a.Configs(ctx, TopicConfigs(topic))
 	if err != nil {

@@ -41,9 +41,9 @@ func (a *Admin) directTo(c Cluster, id int32) error {
 	i := slices.IndexFunc(c.Nodes, func(n Endpoint) bool { return n.ID == id })
 	switch {
 	case id < 0:
-		return codeErrorf(kerr.NotController, "the quorum has no active controller")
+		return CodeErrorf(kerr.NotController, "the quorum has no active controller")
 	case i < 0:
-		return codeErrorf(kerr.NotController, "controller %d is not registered", id)
+		return CodeErrorf(kerr.NotController, "controller %d is not registered", id)
 	}
 	err := a.cl.UpdateSeedBrokers(c.Nodes[i].Address())
 	a.to = a.cl.SeedBrokers()[0]
@@ -83,27 +83,27 @@ func (a *Admin) Cluster(ctx context.Context, includeFenced bool) (Cluster, error
 		c.Nodes = append(c.Nodes, Endpoint{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack, Fenced: b.IsFenced})
 	}
 	slices.SortFunc(c.Nodes, func(a, b Endpoint) int { return cmp.Compare(a.ID, b.ID) })
-	return c, responseError(resp.ErrorCode, resp.ErrorMessage)
+	return c, ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // APIVersions returns the API versions that one node of c supports.
 func (a *Admin) APIVersions(ctx context.Context, c Cluster, node int32) ([]kmsg.ApiVersionsResponseApiKey, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	if a.controllers {
 		if err := a.directTo(c, node); err != nil {
 			return nil, err
 		}
 	}
-	resp, err := a.apiVersions(ctx, node)
+	resp, err := a.BrokerVersions(ctx, node)
 	if err != nil {
 		return nil, err
 	}
 	return resp.ApiKeys, nil
 }
 
-// node returns the connection for a request that only this node can serve.
-func (a *Admin) node(id int32) kmsg.Requestor {
+// Node returns the connection for a request that only this node can serve.
+func (a *Admin) Node(id int32) kmsg.Requestor {
 	if a.controllers {
 		return a.to
 	}
@@ -122,9 +122,9 @@ func (a *Admin) AwaitBrokers(ctx context.Context, applied func(ctx context.Conte
 	}
 	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
-	ids, _ := a.liveBrokers(ctx)
-	forEach(len(ids), func(i int) error {
-		broker := &Admin{cl: a.cl, adm: a.adm, to: a.node(ids[i])}
+	ids, _ := a.LiveBrokers(ctx)
+	ForEach(len(ids), func(i int) error {
+		broker := &Admin{cl: a.cl, adm: a.adm, to: a.Node(ids[i])}
 		for {
 			if done, err := applied(ctx, broker); done || err != nil {
 				return nil

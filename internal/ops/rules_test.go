@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"tidemark/internal/model"
 )
 
@@ -50,17 +48,5 @@ func TestUnknownIsNotZero(t *testing.T) {
 	g := growth{before: Offsets{a: 10, b: 10}, after: Offsets{a: 30, b: 0}, elapsed: 2 * time.Second}
 	if *g.rate(a) != 10 || g.rate(b) != nil {
 		t.Errorf("rates %d and %v", *g.rate(a), g.rate(b))
-	}
-}
-
-func TestPercentiles(t *testing.T) {
-	var m Meter
-	for d := time.Second; d > 0; d -= time.Millisecond {
-		m.observe(d)
-		m.count(&kgo.Record{Value: []byte("abc")})
-	}
-	r := m.result("produce", 2*time.Second)
-	if *r.Latency != (Percentiles{"produce", 500, 950, 990, 999, 1000}) || r.RecordRate != 500 || r.ByteRate != 1500 {
-		t.Errorf("%+v, %+v", r, r.Latency)
 	}
 }

@@ -31,10 +31,10 @@ func (a *Admin) RequireShareGroups(ctx context.Context) error {
 	case err != nil || f.Level > 0:
 		return err
 	case f.Max == 0:
-		return codeErrorf(kerr.UnsupportedVersion, "not all brokers of this cluster support share groups; upgrade them, then run: %s",
+		return CodeErrorf(kerr.UnsupportedVersion, "not all brokers of this cluster support share groups; upgrade them, then run: %s",
 			metadata.EnableShareGroupsCommand)
 	}
-	return codeErrorf(kerr.UnsupportedVersion, "%v", metadata.Empty().ShareGroupsEnabled())
+	return CodeErrorf(kerr.UnsupportedVersion, "%v", metadata.Empty().ShareGroupsEnabled())
 }
 
 // anyGroup is group for consumer groups and share groups. The committed offsets of a share group are its start offsets.
@@ -45,7 +45,7 @@ func (a *Admin) anyGroup(ctx context.Context, id string) (Group, error) {
 	}
 	shared, shareErr := a.shareGroup(ctx, id)
 	if errors.Is(shareErr, kerr.GroupIDNotFound) {
-		return g, codeErrorf(kerr.GroupIDNotFound,
+		return g, CodeErrorf(kerr.GroupIDNotFound,
 			"unknown consumer group %s, and no share group has that ID; run tidemark groups list", id)
 	} else if shareErr != nil {
 		return shared, shareErr
@@ -69,7 +69,7 @@ func (a *Admin) GroupType(ctx context.Context, id string) (string, error) {
 
 // shareGroup reads a share group without its offsets. The error is GROUP_ID_NOT_FOUND in a cluster without share groups too.
 func (a *Admin) shareGroup(ctx context.Context, id string) (Group, error) {
-	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
+	ctx, cancel := context.WithTimeout(ctx, CoordinatorTimeout)
 	defer cancel()
 	g := Group{ID: id, Type: ShareType, Members: []Member{}}
 	err := Retry(ctx, func() error {
@@ -77,7 +77,7 @@ func (a *Admin) shareGroup(ctx context.Context, id string) (Group, error) {
 		if coordinator.Err != nil {
 			return coordinator.Err
 		}
-		versions, err := a.apiVersions(ctx, coordinator.NodeID)
+		versions, err := a.BrokerVersions(ctx, coordinator.NodeID)
 		if err != nil {
 			return err
 		}
@@ -99,9 +99,9 @@ func (a *Admin) shareGroup(ctx context.Context, id string) (Group, error) {
 		return err
 	})
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return g, codeErrorf(kerr.TopicAuthorizationFailed, "describing share group %s requires DESCRIBE on all its assigned topics", id)
+		return g, CodeErrorf(kerr.TopicAuthorizationFailed, "describing share group %s requires DESCRIBE on all its assigned topics", id)
 	} else if err != nil {
-		return g, requires(fmt.Errorf("describing group %s: %w", legible.Line(id), err), acl.Describe, acl.Group, id)
+		return g, Requires(fmt.Errorf("describing group %s: %w", legible.Line(id), err), acl.Describe, acl.Group, id)
 	}
 	return g, nil
 }
@@ -129,7 +129,7 @@ func (s SharePositions) Starts() Offsets {
 
 // Err returns the error of the first partition that has one.
 func (s SharePositions) Err() error {
-	for _, tp := range sortedPartitions(s) {
+	for _, tp := range SortedPartitions(s) {
 		if err := s[tp].Err; err != nil {
 			return fmt.Errorf("reading the share group's offset in %v: %w", tp, err)
 		}
@@ -156,7 +156,7 @@ func (s SharePositions) totalLag() *int64 {
 // The stored start offset trails the leader's by one write, so an idle group seems to stay before the records that
 // it finished last. Without lag, its start offset is therefore raised to a high watermark that was read before the lag.
 func (a *Admin) SharePositions(ctx context.Context, group string) (SharePositions, error) {
-	first, err := a.storedSharePositions(ctx, group)
+	first, err := a.StoredSharePositions(ctx, group)
 	var finished []model.TopicPartition
 	for tp, p := range first {
 		if p.Lag == 0 {
@@ -166,11 +166,11 @@ func (a *Admin) SharePositions(ctx context.Context, group string) (SharePosition
 	if err != nil || len(finished) == 0 {
 		return first, err
 	}
-	ends, _ := a.listOffsets(ctx, finished, latestTimestamp) // the stored start offset is safe too
+	ends, _ := a.ListOffsets(ctx, finished, LatestTimestamp) // the stored start offset is safe too
 	if !slices.ContainsFunc(finished, func(tp model.TopicPartition) bool { return ends[tp] > first[tp].Start }) {
 		return first, nil
 	}
-	positions, err := a.storedSharePositions(ctx, group)
+	positions, err := a.StoredSharePositions(ctx, group)
 	for tp, p := range positions {
 		if p.Lag == 0 {
 			p.Start = max(p.Start, ends[tp])
@@ -180,8 +180,9 @@ func (a *Admin) SharePositions(ctx context.Context, group string) (SharePosition
 	return positions, err
 }
 
-func (a *Admin) storedSharePositions(ctx context.Context, group string) (SharePositions, error) {
-	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
+// StoredSharePositions returns a share group's start offsets as its coordinator reports them.
+func (a *Admin) StoredSharePositions(ctx context.Context, group string) (SharePositions, error) {
+	ctx, cancel := context.WithTimeout(ctx, CoordinatorTimeout)
 	defer cancel()
 	out := SharePositions{}
 	err := Retry(ctx, func() error {
@@ -189,15 +190,15 @@ func (a *Admin) storedSharePositions(ctx context.Context, group string) (SharePo
 		req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
 		resp, err := req.RequestWith(ctx, a.cl)
 		if err != nil || len(resp.Groups) != 1 {
-			return cmp.Or(err, errNoResult)
+			return cmp.Or(err, ErrNoResult)
 		}
 		g := resp.Groups[0]
-		if err := responseError(g.ErrorCode, g.ErrorMessage); err != nil {
+		if err := ResponseError(g.ErrorCode, g.ErrorMessage); err != nil {
 			return err
 		}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
-				at := SharePosition{Start: max(p.StartOffset, -1), Lag: max(p.Lag, -1), Err: responseError(p.ErrorCode, p.ErrorMessage)}
+				at := SharePosition{Start: max(p.StartOffset, -1), Lag: max(p.Lag, -1), Err: ResponseError(p.ErrorCode, p.ErrorMessage)}
 				if at.Err != nil || at.Start < 0 {
 					at.Start, at.Lag = -1, -1
 				}
@@ -207,7 +208,7 @@ func (a *Admin) storedSharePositions(ctx context.Context, group string) (SharePo
 		return nil
 	})
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, requires(fmt.Errorf("share group %s: %w", legible.Line(group), err), acl.Describe, acl.Group, group)
+		return nil, Requires(fmt.Errorf("share group %s: %w", legible.Line(group), err), acl.Describe, acl.Group, group)
 	}
 	return out, nil
 }
@@ -221,7 +222,7 @@ func (a *Admin) SetShareStarts(ctx context.Context, group string, starts Offsets
 func (a *Admin) setShareStarts(ctx context.Context, req *kmsg.AlterShareGroupOffsetsRequest, group string, starts Offsets) (
 	accepted int, err error) {
 	req.GroupID = group
-	for _, tp := range sortedPartitions(starts) {
+	for _, tp := range SortedPartitions(starts) {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: tp.Topic})
 		}
@@ -231,21 +232,21 @@ func (a *Admin) setShareStarts(ctx context.Context, req *kmsg.AlterShareGroupOff
 	}
 	resp, err := req.RequestWith(ctx, a.cl)
 	if err == nil {
-		err = responseError(resp.ErrorCode, resp.ErrorMessage)
+		err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
-		return 0, requires(unstored(err), acl.Read, acl.Group, group)
+		return 0, Requires(unstored(err), acl.Read, acl.Group, group)
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 {
 				accepted++
 			}
-			err = cmp.Or(err, requires(responseError(p.ErrorCode, p.ErrorMessage), acl.Read, acl.Topic, t.Topic))
+			err = cmp.Or(err, Requires(ResponseError(p.ErrorCode, p.ErrorMessage), acl.Read, acl.Topic, t.Topic))
 		}
 	}
 	if err == nil && accepted < len(starts) {
-		err = errNoResult
+		err = ErrNoResult
 	}
 	return accepted, unstored(err)
 }
@@ -287,12 +288,12 @@ func (a *Admin) warnOfOtherPartitions(ctx context.Context, g Group, reset []mode
 func (a *Admin) planShareDeletion(ctx context.Context, g Group, only []Selection) (GroupDeletion, error) {
 	plan := GroupDeletion{Group: g.ID, Type: ShareType, OffsetsOnly: len(only) > 0, Offsets: []CommittedOffset{}}
 	if i := slices.IndexFunc(only, func(s Selection) bool { return len(s.Partitions) > 0 }); i >= 0 {
-		return plan, codeErrorf(kerr.InvalidRequest, "the offsets of a share group can only be deleted for a whole topic; "+
+		return plan, CodeErrorf(kerr.InvalidRequest, "the offsets of a share group can only be deleted for a whole topic; "+
 			"omit the partitions of %s", only[i].Topic)
 	}
-	tps, err := sortedPartitions(g.shares), error(nil)
+	tps, err := SortedPartitions(g.shares), error(nil)
 	if plan.OffsetsOnly {
-		tps, err = a.expand(ctx, only...)
+		tps, err = a.Expand(ctx, only...)
 	}
 	for _, tp := range tps {
 		if p, ok := g.shares[tp]; ok {
@@ -315,11 +316,11 @@ func (a *Admin) deleteShareOffsets(ctx context.Context, plan GroupDeletion) erro
 	}
 	resp, err := req.RequestWith(ctx, a.cl)
 	if err != nil {
-		return requires(unstored(err), acl.Delete, acl.Group, plan.Group)
+		return Requires(unstored(err), acl.Delete, acl.Group, plan.Group)
 	}
-	err = requires(responseError(resp.ErrorCode, resp.ErrorMessage), acl.Delete, acl.Group, plan.Group)
+	err = Requires(ResponseError(resp.ErrorCode, resp.ErrorMessage), acl.Delete, acl.Group, plan.Group)
 	for _, t := range resp.Topics {
-		err = cmp.Or(err, requires(responseError(t.ErrorCode, t.ErrorMessage), acl.Read, acl.Topic, t.Topic))
+		err = cmp.Or(err, Requires(ResponseError(t.ErrorCode, t.ErrorMessage), acl.Read, acl.Topic, t.Topic))
 	}
 	return unstored(err)
 }
@@ -348,7 +349,7 @@ func (a *Admin) capShareGroup(ctx context.Context, g GroupSummary, limits Offset
 	if err != nil || len(tps) == 0 {
 		return false, err
 	}
-	ends, err := a.listOffsets(ctx, tps, latestTimestamp)
+	ends, err := a.ListOffsets(ctx, tps, LatestTimestamp)
 	lowered := Offsets{}
 	for _, tp := range tps {
 		if p := positions[tp]; p.reaches(limits[tp], ends[tp], g.HasMembers()) {

@@ -39,10 +39,10 @@ func (a *Admin) shareOffsets(ctx context.Context, g Group) (GroupLag, Offsets, e
 			}
 		}
 	}
-	tps := sortedPartitions(positions)
+	tps := SortedPartitions(positions)
 	out := GroupLag{Group: g, Lag: positions.totalLag(), Partitions: []PartitionLag{}}
 	windows, windowsErr := a.shareWindows(ctx, g.ID, tps)
-	start, end, err := a.logRanges(ctx, tps)
+	start, end, err := a.LogRanges(ctx, tps)
 	if err = cmp.Or(positions.Err(), err); err != nil {
 		out.Warnings = append(out.Warnings, "the lag is incomplete: "+err.Error())
 	}
@@ -77,7 +77,7 @@ func (a *Admin) shareOffsets(ctx context.Context, g Group) (GroupLag, Offsets, e
 // shareWindows has an entry for each partition whose leader reports windows. It is nil if the leader has none loaded.
 func (a *Admin) shareWindows(ctx context.Context, group string, tps []model.TopicPartition) (
 	map[model.TopicPartition]*report.ShareWindow, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	topics, err := a.topicsOf(ctx, tps)
 	led := map[int32][]model.TopicPartition{}
@@ -88,8 +88,8 @@ func (a *Admin) shareWindows(ctx context.Context, group string, tps []model.Topi
 	}
 	leaders := slices.Sorted(maps.Keys(led))
 	reports, out := make([][]report.ShareWindow, len(leaders)), map[model.TopicPartition]*report.ShareWindow{}
-	for i, failed := range forEach(len(leaders), func(i int) error {
-		leader := a.node(leaders[i])
+	for i, failed := range ForEach(len(leaders), func(i int) error {
+		leader := a.Node(leaders[i])
 		if err := peer.CheckOwnStatus(ctx, leader); err != nil {
 			return err
 		}
@@ -119,8 +119,8 @@ func (a *Admin) summarizeShareGroup(ctx context.Context, s *GroupSummary) error 
 		return err
 	}
 	s.State, s.Members = g.State, new(int64(len(g.Members)))
-	positions, err := a.storedSharePositions(ctx, s.ID)
-	for _, tp := range sortedPartitions(positions) {
+	positions, err := a.StoredSharePositions(ctx, s.ID)
+	for _, tp := range SortedPartitions(positions) {
 		s.Topics = append(s.Topics, tp.Topic)
 	}
 	s.Topics, s.Lag = slices.Compact(s.Topics), positions.totalLag()

@@ -33,8 +33,9 @@ func convertIDs[To, From ~int32](ids []From) (out []To) {
 
 func brokerIDs(ids []int32) []model.BrokerID { return convertIDs[model.BrokerID](ids) }
 
-func onCluster(err error, o acl.Operation) error {
-	return requires(err, o, acl.Cluster, acl.ClusterName)
+// OnCluster is Requires for the cluster resource.
+func OnCluster(err error, o acl.Operation) error {
+	return Requires(err, o, acl.Cluster, acl.ClusterName)
 }
 
 func (a *Admin) snapshot(ctx context.Context) (*snapshot, error) {
@@ -42,7 +43,7 @@ func (a *Admin) snapshot(ctx context.Context) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	minISR, err := a.minISRs(ctx, img)
+	minISR, err := a.MinISRs(ctx, img)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func (a *Admin) assignments(ctx context.Context) (*metadata.Image, error) {
 		return nil, err
 	}
 	img := metadata.Empty()
-	if err := cmp.Or(a.addBrokers(ctx, img), a.addTopics(ctx, img)); err != nil {
+	if err := cmp.Or(a.AddBrokers(ctx, img), a.AddTopics(ctx, img)); err != nil {
 		return nil, err
 	}
 	// Metadata doesn't mark adding replicas, so a reassignment that overlaps it must not be missed.
@@ -83,10 +84,11 @@ func (a *Admin) listReassignments(ctx context.Context, req *kmsg.ListPartitionRe
 	if err != nil {
 		return nil, err
 	}
-	return resp, onCluster(responseError(resp.ErrorCode, resp.ErrorMessage), acl.Describe)
+	return resp, OnCluster(ResponseError(resp.ErrorCode, resp.ErrorMessage), acl.Describe)
 }
 
-func (a *Admin) addBrokers(ctx context.Context, img *metadata.Image) error {
+// AddBrokers adds the registered brokers to img, including fenced ones.
+func (a *Admin) AddBrokers(ctx context.Context, img *metadata.Image) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
 	resp, err := req.RequestWith(ctx, a.cl)
@@ -98,10 +100,11 @@ func (a *Admin) addBrokers(ctx context.Context, img *metadata.Image) error {
 		img.Brokers[id] = &metadata.Broker{ID: id, Fenced: b.IsFenced, Rack: *cmp.Or(b.Rack, new(string)), HasRack: b.Rack != nil,
 			Endpoints: []metadata.Endpoint{{Host: b.Host, Port: uint16(b.Port)}}}
 	}
-	return responseError(resp.ErrorCode, resp.ErrorMessage)
+	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
-func (a *Admin) addTopics(ctx context.Context, img *metadata.Image) error {
+// AddTopics adds all topics and their partitions to img.
+func (a *Admin) AddTopics(ctx context.Context, img *metadata.Image) error {
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, a.cl)
 	if err != nil {
 		return err
@@ -127,8 +130,8 @@ func (a *Admin) addTopics(ctx context.Context, img *metadata.Image) error {
 // batchSize is the number of topics or partitions in one request.
 const batchSize = 1000
 
-// minISRs returns min.insync.replicas by topic, and adds min.insync.racks to img.
-func (a *Admin) minISRs(ctx context.Context, img *metadata.Image) (map[string]int, error) {
+// MinISRs returns min.insync.replicas by topic, and adds min.insync.racks to img.
+func (a *Admin) MinISRs(ctx context.Context, img *metadata.Image) (map[string]int, error) {
 	values := map[string]int{}
 	for topics := range slices.Chunk(slices.Sorted(maps.Keys(img.Topics.ByName)), batchSize) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -141,8 +144,8 @@ func (a *Admin) minISRs(ctx context.Context, img *metadata.Image) (map[string]in
 			return nil, err
 		}
 		for _, r := range resp.Resources {
-			if err := responseError(r.ErrorCode, r.ErrorMessage); err != nil {
-				return nil, requires(err, acl.DescribeConfigs, acl.Topic, r.ResourceName)
+			if err := ResponseError(r.ErrorCode, r.ErrorMessage); err != nil {
+				return nil, Requires(err, acl.DescribeConfigs, acl.Topic, r.ResourceName)
 			}
 			for _, c := range r.Configs {
 				value := *cmp.Or(c.Value, new(string))

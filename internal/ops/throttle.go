@@ -75,7 +75,7 @@ func (t *throttle) read(ctx context.Context, s *snapshot) error {
 	if len(resources) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	described, err := t.admin.DescribeConfigs(ctx, append(resources, ClusterConfigs())...)
 	if err != nil {
@@ -145,15 +145,15 @@ func (t *throttle) write(ctx context.Context, s *snapshot, want map[configKey]*s
 			keys = append(keys, key)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	return cmp.Or(forEach(len(keys), func(i int) error { return t.configs[keys[i]].set(ctx, t.admin, want[keys[i]]) })...)
+	return cmp.Or(ForEach(len(keys), func(i int) error { return t.configs[keys[i]].set(ctx, t.admin, want[keys[i]]) })...)
 }
 
 // restore puts back every previous value.
 func (t *throttle) restore(ctx context.Context) error {
 	configs := slices.DeleteFunc(slices.Collect(maps.Values(t.configs)), func(c *borrowedConfig) bool { return !c.borrowed })
-	errs := forEach(len(configs), func(i int) error { return configs[i].set(ctx, t.admin, nil) })
+	errs := ForEach(len(configs), func(i int) error { return configs[i].set(ctx, t.admin, nil) })
 	var failed []string
 	for i, err := range errs {
 		if err != nil {

@@ -129,7 +129,7 @@ func (a *Admin) listLoss(ctx context.Context, topic kadm.TopicDetail, loss *Tier
 		lost, known := LostOffsets{Partition: p.Partition}, true
 		for _, id := range deciding {
 			if _, queried := brokers[id]; !queried {
-				brokers[id] = bounds{a.offsetsOnBroker(ctx, id, topic, earliestTimestamp),
+				brokers[id] = bounds{a.offsetsOnBroker(ctx, id, topic, EarliestTimestamp),
 					a.offsetsOnBroker(ctx, id, topic, earliestLocalTimestamp)}
 			}
 			local, ok := brokers[id].localStart[tp]
@@ -148,7 +148,7 @@ func (a *Admin) listLoss(ctx context.Context, topic kadm.TopicDetail, loss *Tier
 // offsetsOnBroker lists the offsets of a broker's own replicas, followers included. It omits those that fail.
 func (a *Admin) offsetsOnBroker(ctx context.Context, broker int32, topic kadm.TopicDetail, timestamp int64) Offsets {
 	const anyReplica = -2
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.Topics = anyReplica, []kmsg.ListOffsetsRequestTopic{{Topic: topic.Topic}}
@@ -159,7 +159,7 @@ func (a *Admin) offsetsOnBroker(ctx context.Context, broker int32, topic kadm.To
 			req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 		}
 	}
-	resp, err := req.RequestWith(ctx, a.node(broker))
+	resp, err := req.RequestWith(ctx, a.Node(broker))
 	found := Offsets{}
 	_ = listed(found.add).collect([]kgo.ResponseShard{{Resp: resp, Err: err}})
 	return found
@@ -170,19 +170,19 @@ type TierStates map[int32]tier.TopicState
 
 // TierStates queries all brokers. It requires DESCRIBE_CONFIGS on the topic.
 func (a *Admin) TierStates(ctx context.Context, topic string) TierStates {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	ids, _ := a.liveBrokers(ctx)
+	ids, _ := a.LiveBrokers(ctx)
 	all := make([]tier.TopicState, len(ids))
-	errs := forEach(len(ids), func(i int) error {
+	errs := ForEach(len(ids), func(i int) error {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
 		req.Resources[0].UnknownTags.Set(wire.TagTierState, nil)
-		resp, err := req.RequestWith(ctx, a.node(ids[i]))
+		resp, err := req.RequestWith(ctx, a.Node(ids[i]))
 		if err != nil || len(resp.Resources) != 1 {
 			return cmp.Or(err, errors.ErrUnsupported)
 		}
-		return decodeTag(&resp.Resources[0].UnknownTags, wire.TagTierState, &all[i])
+		return DecodeTag(&resp.Resources[0].UnknownTags, wire.TagTierState, &all[i])
 	})
 	states := TierStates{}
 	for i, id := range ids {

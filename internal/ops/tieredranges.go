@@ -30,9 +30,9 @@ func (a *Admin) TierRanges(ctx context.Context, topic string, partitions []int32
 	}
 	var found [4]Offsets
 	var first error
-	for i, timestamp := range []int64{earliestTimestamp, earliestLocalTimestamp, latestTieredTimestamp, latestTimestamp} {
-		offsets, err := a.listOffsets(ctx, tps, timestamp)
-		found[i], tps, first = offsets, sortedPartitions(offsets), cmp.Or(first, err)
+	for i, timestamp := range []int64{EarliestTimestamp, earliestLocalTimestamp, latestTieredTimestamp, LatestTimestamp} {
+		offsets, err := a.ListOffsets(ctx, tps, timestamp)
+		found[i], tps, first = offsets, SortedPartitions(offsets), cmp.Or(first, err)
 	}
 	ranges := map[int32]TierRange{}
 	for _, tp := range tps {

@@ -24,13 +24,13 @@ const endProofAttempts = 5
 // the leader's search by time may have missed a record.
 func (a *Admin) resolveForChange(ctx context.Context, at Position, start, end Offsets) (Offsets, error) {
 	if _, byTime := at.Time(); !byTime {
-		return a.resolve(ctx, at, end)
+		return a.Resolve(ctx, at, end)
 	}
-	localStart, err := a.localStarts(ctx, sortedPartitions(end))
+	localStart, err := a.localStarts(ctx, SortedPartitions(end))
 	if err != nil {
 		return nil, err
 	}
-	targets, err := a.resolve(ctx, at, end)
+	targets, err := a.Resolve(ctx, at, end)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (a *Admin) resolveForChange(ctx context.Context, at Position, start, end Of
 	if err != nil {
 		return nil, err
 	}
-	for _, tp := range sortedPartitions(end) {
+	for _, tp := range SortedPartitions(end) {
 		from, to := start[tp], start[tp]
 		if r, ok := remote[tp]; ok {
 			to = min(r.end, targets[tp])
@@ -66,7 +66,7 @@ func (a *Admin) resolveForChange(ctx context.Context, at Position, start, end Of
 
 func scanError(tp model.TopicPartition, err error) error {
 	err = fmt.Errorf("reading %v, in which the broker's search by time may have missed records: %w", tp, err)
-	return requires(err, acl.Read, acl.Topic, tp.Topic)
+	return Requires(err, acl.Read, acl.Topic, tp.Topic)
 }
 
 // unprovenEnds selects the partitions whose target is the end of the log, although the local log may have a match. It lowers
@@ -82,7 +82,7 @@ func (a *Admin) unprovenEnds(ctx context.Context, at Position, targets, start, e
 	trusted, pause := a.ledByTidemark(ctx, unproven), backoff.New(20*time.Millisecond, time.Second)
 	for range endProofAttempts {
 		// A later record may have arrived meanwhile, or the first result may be from another leader.
-		again, failed := a.listOffsets(ctx, sortedPartitions(unproven), at.value)
+		again, failed := a.ListOffsets(ctx, SortedPartitions(unproven), at.value)
 		for tp, offset := range again {
 			if offset >= 0 {
 				targets[tp] = min(offset, end[tp])
@@ -91,7 +91,7 @@ func (a *Admin) unprovenEnds(ctx context.Context, at Position, targets, start, e
 				delete(unproven, tp)
 			}
 		}
-		err := a.queryOffsets(ctx, sortedPartitions(unproven), maxTimestamp,
+		err := a.queryOffsets(ctx, SortedPartitions(unproven), maxTimestamp,
 			func(tp model.TopicPartition, p kmsg.ListOffsetsResponseTopicPartition) {
 				if p.Offset >= 0 && p.Timestamp < at.value {
 					delete(unproven, tp)
@@ -106,9 +106,9 @@ func (a *Admin) unprovenEnds(ctx context.Context, at Position, targets, start, e
 
 // ledByTidemark selects the partitions whose leader searches all segments.
 func (a *Admin) ledByTidemark(ctx context.Context, partitions map[model.TopicPartition]bool) map[model.TopicPartition]bool {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	topics, _ := a.topicsOf(ctx, sortedPartitions(partitions)) // without an answer, the partition needs proof
+	topics, _ := a.topicsOf(ctx, SortedPartitions(partitions)) // without an answer, the partition needs proof
 	selected, isTidemark := map[model.TopicPartition]bool{}, map[int32]bool{}
 	for tp := range partitions {
 		p, ok := topics[tp.Topic].Partitions[tp.Partition]
@@ -131,8 +131,8 @@ func (a *Admin) scanForTime(ctx context.Context, tp model.TopicPartition, millis
 		return 0, err
 	}
 	for from < to {
-		fetching, cancel := context.WithTimeout(ctx, readTimeout)
-		records, next, err := a.fetchAt(fetching, topic, tp.Partition, from, false)
+		fetching, cancel := context.WithTimeout(ctx, ReadTimeout)
+		records, next, err := a.FetchAt(fetching, topic, tp.Partition, from, false)
 		cancel()
 		if err != nil {
 			return 0, err

@@ -37,7 +37,7 @@ func (a *Admin) localStarts(ctx context.Context, tps []model.TopicPartition) (Of
 func (a *Admin) unprovenRemote(ctx context.Context, at Position, targets, start, localBefore Offsets,
 ) (map[model.TopicPartition]remoteOnly, error) {
 	// Local retention or a leader change may have moved the boundary, before or after the search.
-	localAfter, err := a.localStarts(ctx, sortedPartitions(targets))
+	localAfter, err := a.localStarts(ctx, SortedPartitions(targets))
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (a *Admin) unprovenRemote(ctx context.Context, at Position, targets, start,
 	}
 	trusted := a.ledByTidemark(ctx, unproven)
 	maps.DeleteFunc(trusted, func(_ model.TopicPartition, isTidemark bool) bool { return !isTidemark })
-	again, err := a.listOffsets(ctx, sortedPartitions(trusted), at.value) // the first result may be from another leader
+	again, err := a.ListOffsets(ctx, SortedPartitions(trusted), at.value) // the first result may be from another leader
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (a *Admin) unprovenRemote(ctx context.Context, at Position, targets, start,
 		}
 	}
 	// Without tiered storage, the two start offsets differ only because retention advanced them between the queries.
-	start, err = a.listOffsets(ctx, sortedPartitions(unproven), earliestTimestamp)
+	start, err = a.ListOffsets(ctx, SortedPartitions(unproven), EarliestTimestamp)
 	ranges := map[model.TopicPartition]remoteOnly{}
 	for tp, offset := range start {
 		if end := max(localBefore[tp], localAfter[tp]); offset < end {
@@ -78,9 +78,9 @@ func (a *Admin) skipOlderRemote(ctx context.Context, tp model.TopicPartition, mi
 	if err != nil {
 		return 0, err
 	}
-	fetching, cancel := context.WithTimeout(ctx, readTimeout)
+	fetching, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	sample, _, err := a.fetchAt(fetching, topic, tp.Partition, max(r.start, r.end-remoteSampleOffsets), false)
+	sample, _, err := a.FetchAt(fetching, topic, tp.Partition, max(r.start, r.end-remoteSampleOffsets), false)
 	earlier := int64(-1)
 	for _, record := range sample {
 		if timestamp := record.Timestamp.UnixMilli(); record.Offset < r.end && timestamp < millis {
@@ -91,7 +91,7 @@ func (a *Admin) skipOlderRemote(ctx context.Context, tp model.TopicPartition, mi
 		return r.start, err
 	}
 	tps := []model.TopicPartition{tp}
-	found, err := a.listOffsets(ctx, tps, earlier)
+	found, err := a.ListOffsets(ctx, tps, earlier)
 	if err != nil {
 		return 0, err
 	}

@@ -40,7 +40,7 @@ func (b *tieredBroker) search(millis, from, to int64) listResult {
 
 func (b *tieredBroker) list(millis int64) listResult {
 	switch millis {
-	case earliestTimestamp:
+	case EarliestTimestamp:
 		return listResult{Offset: b.start, Timestamp: -1}
 	case earliestLocalTimestamp:
 		return listResult{Offset: b.local, Timestamp: -1}

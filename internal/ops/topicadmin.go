@@ -40,10 +40,10 @@ func (a *Admin) CreateTopic(ctx context.Context, t NewTopic) (created kmsg.Creat
 		return created, err
 	}
 	if len(resp.Topics) != 1 {
-		return created, errNoResult
+		return created, ErrNoResult
 	}
 	created = resp.Topics[0]
-	return created, requires(responseError(created.ErrorCode, created.ErrorMessage), acl.Create, acl.Topic, t.Name)
+	return created, Requires(ResponseError(created.ErrorCode, created.ErrorMessage), acl.Create, acl.Topic, t.Name)
 }
 
 // DeleteTopic deletes a topic and its records.
@@ -59,9 +59,9 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string, confirmed bool) er
 		return err
 	}
 	if len(resp.Topics) == 0 {
-		return errNoResult
+		return ErrNoResult
 	}
-	return requires(responseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage), acl.Delete, acl.Topic, name)
+	return Requires(ResponseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage), acl.Delete, acl.Topic, name)
 }
 
 // PreviewTopicDeletion returns a topic's partition count, and whether the client has DELETE on the topic.
@@ -73,11 +73,11 @@ func (a *Admin) PreviewTopicDeletion(ctx context.Context, name string) (partitio
 		return 0, false, err
 	}
 	if len(resp.Topics) != 1 {
-		return 0, false, errNoResult
+		return 0, false, ErrNoResult
 	}
 	t := resp.Topics[0]
 	allowed = t.AuthorizedOperations < 0 || t.AuthorizedOperations&(1<<acl.Delete) != 0 // negative is not reported
-	return len(t.Partitions), allowed, requires(kerr.ErrorForCode(t.ErrorCode), acl.Describe, acl.Topic, name)
+	return len(t.Partitions), allowed, Requires(kerr.ErrorForCode(t.ErrorCode), acl.Describe, acl.Topic, name)
 }
 
 // CreatePartitions raises a topic's partition count. assignment has the replicas of each new partition, or is nil.
@@ -93,9 +93,9 @@ func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32,
 		return err
 	}
 	if len(resp.Topics) != 1 {
-		return errNoResult
+		return ErrNoResult
 	}
-	return requires(responseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage), acl.Alter, acl.Topic, topic)
+	return Requires(ResponseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage), acl.Alter, acl.Topic, topic)
 }
 
 // TopicState is a topic's metadata.
@@ -132,7 +132,7 @@ func (a *Admin) Topics(ctx context.Context, names ...string) (topics []TopicStat
 			continue
 		}
 		if err := kerr.ErrorForCode(rt.ErrorCode); err != nil {
-			return nil, requires(err, acl.Describe, acl.Topic, t.Name)
+			return nil, Requires(err, acl.Describe, acl.Topic, t.Name)
 		}
 		topics = append(topics, t)
 	}
@@ -174,7 +174,7 @@ func (a *Admin) AddReplicaDetails(ctx context.Context, topics []TopicState, page
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	if running, err := a.listReassignments(ctx, kmsg.NewPtrListPartitionReassignmentsRequest()); err == nil {
 		for _, t := range running.Topics {

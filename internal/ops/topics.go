@@ -19,9 +19,9 @@ func (a *Admin) Topic(ctx context.Context, name string) (kadm.TopicDetail, error
 	all, err := a.adm.ListTopicsWithInternal(ctx, name)
 	t := all[name]
 	if err = cmp.Or(err, t.Err); errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
-		err = codeErrorf(err, "unknown topic %s", name)
+		err = CodeErrorf(err, "unknown topic %s", name)
 	}
-	return t, requires(err, acl.Describe, acl.Topic, name)
+	return t, Requires(err, acl.Describe, acl.Topic, name)
 }
 
 // PartitionIncrease is the plan to add partitions. From equals To if there is nothing to do.
@@ -62,8 +62,8 @@ func (p PartitionIncrease) send(ctx context.Context, a *Admin, validateOnly bool
 
 // ServingPartitions counts the partitions of a topic whose leader responds to requests.
 func (a *Admin) ServingPartitions(ctx context.Context, topic string) (int, error) {
-	tps, err := a.expand(ctx, Selection{Topic: topic})
-	end, _ := a.listOffsets(ctx, tps, latestTimestamp) // a partition that fails is not counted
+	tps, err := a.Expand(ctx, Selection{Topic: topic})
+	end, _ := a.ListOffsets(ctx, tps, LatestTimestamp) // a partition that fails is not counted
 	return len(end), err
 }
 
@@ -93,7 +93,7 @@ func (a *Admin) PlanRecordDeletion(ctx context.Context, s Selection, before Posi
 			return nil, err
 		}
 	}
-	tps, err := a.expand(ctx, s)
+	tps, err := a.Expand(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +104,10 @@ func (a *Admin) PlanRecordDeletion(ctx context.Context, s Selection, before Posi
 	// Without DESCRIBE_CONFIGS this check is left to the brokers.
 	configs, _ := a.Configs(ctx, TopicConfigs(s.Topic))
 	if policy := configs["cleanup.policy"].Value; policy != nil && strings.TrimSpace(*policy) == "compact" {
-		return nil, codeErrorf(kerr.PolicyViolation, "cannot delete records from topic %s, which has cleanup.policy=compact; "+
+		return nil, CodeErrorf(kerr.PolicyViolation, "cannot delete records from topic %s, which has cleanup.policy=compact; "+
 			"produce tombstones, or first set cleanup.policy=compact,delete", s.Topic)
 	}
-	start, end, err := a.logRanges(ctx, tps)
+	start, end, err := a.LogRanges(ctx, tps)
 	if err != nil {
 		return nil, err
 	}
@@ -120,11 +120,11 @@ func (a *Admin) PlanRecordDeletion(ctx context.Context, s Selection, before Posi
 	// and its oldest segment may be the unreadable one that this deletion is to remove.
 	var first Offsets
 	if tiered := configs["remote.storage.enable"].Value; byTime && (tiered == nil || *tiered != "true") {
-		first, _ = a.listOffsets(ctx, tps, 0) // where this finds nothing, the log start offset stands in
+		first, _ = a.ListOffsets(ctx, tps, 0) // where this finds nothing, the log start offset stands in
 	}
 	for _, tp := range tps {
 		if targets[tp] > end[tp] {
-			return nil, codeErrorf(kerr.OffsetOutOfRange, "offset %d is beyond the high watermark %d of %v; "+
+			return nil, CodeErrorf(kerr.OffsetOutOfRange, "offset %d is beyond the high watermark %d of %v; "+
 				"select other partitions, or use latest to delete all records", targets[tp], end[tp], tp)
 		}
 		if byTime && targets[tp] <= max(first[tp], start[tp]) { // the age of a follower's earlier records is unknown
@@ -148,7 +148,7 @@ func (a *Admin) DeleteRecordsBefore(ctx context.Context, before Offsets) (starts
 	for tp := range before {
 		switch r, ok := results.Lookup(tp.Topic, tp.Partition); {
 		case !ok:
-			failed[tp] = cmp.Or(err, errNoResult)
+			failed[tp] = cmp.Or(err, ErrNoResult)
 		case r.Err != nil:
 			failed[tp] = r.Err
 		default:
@@ -167,9 +167,9 @@ func (a *Admin) DeleteRecords(ctx context.Context, plan []RecordDeletion) error 
 	}
 	starts, failed := a.DeleteRecordsBefore(ctx, before)
 	var err error
-	if partitions := sortedPartitions(failed); len(partitions) > 0 {
+	if partitions := SortedPartitions(failed); len(partitions) > 0 {
 		tp := partitions[0]
-		err = a.ExplainRejectedWrite(ctx, tp.Topic, requires(fmt.Errorf("%v: %w", tp, failed[tp]), acl.Delete, acl.Topic, tp.Topic))
+		err = a.ExplainRejectedWrite(ctx, tp.Topic, Requires(fmt.Errorf("%v: %w", tp, failed[tp]), acl.Delete, acl.Topic, tp.Topic))
 	}
 	if err != nil && len(starts) > 0 {
 		return fmt.Errorf("only %d of %d partitions confirmed the deletion: %w", len(starts), len(plan), err)

@@ -56,12 +56,12 @@ func (a *Admin) MeasureTopics(ctx context.Context, topics kadm.TopicDetails, int
 	if len(tps) == 0 {
 		return out, nil
 	}
-	start, err := a.listOffsets(ctx, tps, earliestTimestamp)
-	reachable := sortedPartitions(start)
+	start, err := a.ListOffsets(ctx, tps, EarliestTimestamp)
+	reachable := SortedPartitions(start)
 	var ends, sizes growth
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		ends.sample(ctx, interval, func() (Offsets, error) { return a.listOffsets(ctx, reachable, latestTimestamp) })
+		ends.sample(ctx, interval, func() (Offsets, error) { return a.ListOffsets(ctx, reachable, LatestTimestamp) })
 	})
 	wg.Go(func() { sizes.sample(ctx, interval, func() (Offsets, error) { return a.leaderSizes(ctx, topics) }) })
 	wg.Wait()
@@ -112,7 +112,7 @@ func (g *growth) rate(tp model.TopicPartition) *int64 {
 
 // leaderSizes returns the size in bytes of each partition's leader replica.
 func (a *Admin) leaderSizes(ctx context.Context, topics kadm.TopicDetails) (Offsets, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	led := map[int32]kadm.TopicsSet{}
 	topics.EachPartition(func(p kadm.PartitionDetail) {
@@ -123,7 +123,7 @@ func (a *Admin) leaderSizes(ctx context.Context, topics kadm.TopicDetails) (Offs
 	})
 	leaders := slices.Collect(maps.Keys(led))
 	dirs := make([]kadm.DescribedLogDirs, len(leaders))
-	errs := forEach(len(leaders), func(i int) (err error) {
+	errs := ForEach(len(leaders), func(i int) (err error) {
 		dirs[i], err = a.adm.DescribeBrokerLogDirs(ctx, leaders[i], led[leaders[i]])
 		return err
 	})
@@ -135,5 +135,5 @@ func (a *Admin) leaderSizes(ctx context.Context, topics kadm.TopicDetails) (Offs
 			}
 		})
 	}
-	return sizes, requires(cmp.Or(errs...), acl.Describe, acl.Cluster, acl.ClusterName)
+	return sizes, Requires(cmp.Or(errs...), acl.Describe, acl.Cluster, acl.ClusterName)
 }

@@ -84,7 +84,7 @@ const idsPerRequest = 500
 func (a *Admin) transactions(ctx context.Context, ids ...string) ([]Transaction, error) {
 	out := []Transaction{}
 	for chunk := range slices.Chunk(ids, idsPerRequest) {
-		ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
+		ctx, cancel := context.WithTimeout(ctx, CoordinatorTimeout)
 		all, err := a.adm.DescribeTransactions(ctx, chunk...)
 		cancel()
 		for _, id := range chunk {
@@ -94,7 +94,7 @@ func (a *Admin) transactions(ctx context.Context, ids ...string) ([]Transaction,
 				out = append(out, transactionOf(d))
 			case !errors.Is(d.Err, kerr.TransactionalIDNotFound):
 				err = fmt.Errorf("describing transactional ID %s: %w", legible.Line(id), uncoordinated(cmp.Or(d.Err, err, errNoResponse)))
-				return nil, requires(err, acl.Describe, acl.TransactionalID, id)
+				return nil, Requires(err, acl.Describe, acl.TransactionalID, id)
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func (a *Admin) transactions(ctx context.Context, ids ...string) ([]Transaction,
 // uncoordinated explains COORDINATOR_NOT_AVAILABLE, which every ID gets until a cluster has created its transaction log.
 func uncoordinated(err error) error {
 	if errors.Is(err, kerr.CoordinatorNotAvailable) {
-		return codeErrorf(kerr.CoordinatorNotAvailable, "no transaction coordinator is available, because %s has no leader or "+
+		return CodeErrorf(kerr.CoordinatorNotAvailable, "no transaction coordinator is available, because %s has no leader or "+
 			"does not exist yet; try again, or run tidemark explain", metadata.TransactionStateTopic)
 	}
 	return err
@@ -115,7 +115,7 @@ var errNoResponse = errors.New("missing from the broker's response")
 func (a *Admin) transaction(ctx context.Context, id string) (*Transaction, error) {
 	found, err := a.transactions(ctx, id)
 	if len(found) == 0 {
-		return nil, cmp.Or(err, codeErrorf(kerr.TransactionalIDNotFound,
+		return nil, cmp.Or(err, CodeErrorf(kerr.TransactionalIDNotFound,
 			"unknown transactional ID %s; run tidemark transactions list", id))
 	}
 	return &found[0], nil
@@ -170,7 +170,7 @@ func (o OpenTransaction) tp() model.TopicPartition {
 
 // openTransactions returns what it could read from the leaders, and the first failure.
 func (a *Admin) openTransactions(ctx context.Context, tps ...model.TopicPartition) (open []OpenTransaction, first error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	topics, err := a.topicsOf(ctx, tps)
 	var set kadm.TopicsSet
@@ -189,7 +189,7 @@ func (a *Admin) openTransactions(ctx context.Context, tps ...model.TopicPartitio
 		p, ok := all[tp.Topic].Partitions[tp.Partition]
 		if first == nil && (!ok || p.Err != nil) {
 			first = fmt.Errorf("describing the producers of %v: %w", tp, cmp.Or(p.Err, err, errNoResponse))
-			first = requires(first, acl.Read, acl.Topic, tp.Topic)
+			first = Requires(first, acl.Read, acl.Topic, tp.Topic)
 		}
 		for _, d := range p.ActiveProducers.Sorted() {
 			if d.CurrentTxnStartOffset >= 0 {
@@ -219,7 +219,7 @@ func (a *Admin) HangingTransactions(ctx context.Context, topic string) (hanging 
 		}
 	}
 	// A suspect may simply have completed before its coordinator was queried.
-	open, err = a.openTransactions(ctx, sortedPartitions(where)...)
+	open, err = a.openTransactions(ctx, SortedPartitions(where)...)
 	if err = cmp.Or(firstErr, err); err != nil {
 		warnings = append(warnings, "the list may be incomplete: "+err.Error())
 	}
@@ -229,7 +229,7 @@ func (a *Admin) HangingTransactions(ctx context.Context, topic string) (hanging 
 
 func (a *Admin) partitionsOrAll(ctx context.Context, topic string) (tps []model.TopicPartition, err error) {
 	if topic != "" {
-		return a.expand(ctx, Selection{Topic: topic})
+		return a.Expand(ctx, Selection{Topic: topic})
 	}
 	topics, err := a.adm.ListTopicsWithInternal(ctx)
 	topics.EachPartition(func(p kadm.PartitionDetail) {

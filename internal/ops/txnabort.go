@@ -79,7 +79,7 @@ func (a *Admin) PlanAbort(ctx context.Context, id string) (Abort, error) {
 
 // PlanAbortAt plans to abort the transaction that starts at an offset, whether or not it is hanging.
 func (a *Admin) PlanAbortAt(ctx context.Context, tp model.TopicPartition, start int64) (Abort, error) {
-	if _, err := a.expand(ctx, Selection{tp.Topic, []int32{tp.Partition}}); err != nil {
+	if _, err := a.Expand(ctx, Selection{tp.Topic, []int32{tp.Partition}}); err != nil {
 		return Abort{}, err
 	}
 	open, err := a.openAt(ctx, tp, start)
@@ -117,7 +117,7 @@ func (a *Admin) openAt(ctx context.Context, tp model.TopicPartition, start int64
 
 // AbortTransaction applies the plan. It validates it again, because confirmation can take any time.
 func (a *Admin) AbortTransaction(ctx context.Context, plan Abort) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*coordinatorTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*CoordinatorTimeout)
 	defer cancel()
 	if plan.Marker == nil {
 		return a.abortOngoing(ctx, plan.Transaction)
@@ -147,7 +147,7 @@ func (a *Admin) recheckHanging(ctx context.Context, o OpenTransaction, mayFence 
 }
 
 // errUndecided makes Retry try again.
-var errUndecided = codeErrorf(kerr.RequestTimedOut, "the coordinator has not ended the transaction yet; run tidemark explain")
+var errUndecided = CodeErrorf(kerr.RequestTimedOut, "the coordinator has not ended the transaction yet; run tidemark explain")
 
 func (a *Admin) abortOngoing(ctx context.Context, planned *Transaction) error {
 	return Retry(ctx, func() error {
@@ -194,7 +194,7 @@ func (a *Admin) fence(ctx context.Context, t *Transaction) error {
 	if errors.Is(err, kerr.ConcurrentTransactions) {
 		return errUndecided
 	}
-	return requires(err, acl.Write, acl.TransactionalID, t.ID)
+	return Requires(err, acl.Write, acl.TransactionalID, t.ID)
 }
 
 func (a *Admin) writeAbortMarker(ctx context.Context, o OpenTransaction) error {
@@ -205,5 +205,5 @@ func (a *Admin) writeAbortMarker(ctx context.Context, o OpenTransaction) error {
 	if p, ok := all[o.ProducerID].Topics[o.Topic].Partitions[o.Partition]; !ok || p.Err != nil {
 		err = fmt.Errorf("writing the abort marker to %v: %w", o.tp(), cmp.Or(p.Err, err, errNoResponse))
 	}
-	return requires(err, acl.Alter, acl.Cluster, acl.ClusterName)
+	return Requires(err, acl.Alter, acl.Cluster, acl.ClusterName)
 }

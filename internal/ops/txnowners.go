@@ -48,15 +48,15 @@ func (a *Admin) owners(ctx context.Context, open ...OpenTransaction) (map[int64]
 // transactionalIDs lists the matching IDs of all brokers. It also returns an error unless
 // every partition of __transaction_state was covered.
 func (a *Admin) transactionalIDs(ctx context.Context, producers []int64, states []string) (ids []string, incomplete error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
-	brokers, err := a.liveBrokers(ctx)
+	brokers, err := a.LiveBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
 	probes, incomplete := a.coordinatorProbes(ctx)
 	found, served := make([][]string, len(brokers)), make([][]string, len(brokers))
-	errs := forEach(len(brokers), func(i int) error {
+	errs := ForEach(len(brokers), func(i int) error {
 		broker := a.cl.Broker(int(brokers[i]))
 		before, probeErr := coordinatedBy(ctx, broker, probes)
 		req := kmsg.NewPtrListTransactionsRequest()
@@ -94,7 +94,7 @@ func (a *Admin) coordinatorProbes(ctx context.Context) (ids []string, err error)
 		return nil, cmp.Or(err, errNoResponse)
 	}
 	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return nil, requires(err, acl.Describe, acl.Topic, metadata.TransactionStateTopic)
+		return nil, Requires(err, acl.Describe, acl.Topic, metadata.TransactionStateTopic)
 	}
 	return txn.ProbeIDs(len(resp.Topics[0].Partitions)), nil
 }
@@ -123,7 +123,7 @@ var errHiddenIDs = errors.New("this principal is not authorized to describe all 
 
 // checkAllIDsVisible tries one transactional ID for each ACL, and one that no ACL names.
 func (a *Admin) checkAllIDsVisible(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	req := &kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeTransactionalId,
 		ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
@@ -132,7 +132,7 @@ func (a *Admin) checkAllIDsVisible(ctx context.Context) error {
 		return err
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return requires(err, acl.Describe, acl.Cluster, acl.ClusterName)
+		return Requires(err, acl.Describe, acl.Cluster, acl.ClusterName)
 	}
 	ids := []string{rand.Text()}
 	for _, r := range resp.Resources {
@@ -141,7 +141,7 @@ func (a *Admin) checkAllIDsVisible(ctx context.Context) error {
 		}
 		ids = append(ids, r.ResourceName)
 	}
-	brokers, err := a.liveBrokers(ctx)
+	brokers, err := a.LiveBrokers(ctx)
 	if err == nil {
 		_, err = coordinatedBy(ctx, a.cl.Broker(int(brokers[0])), ids)
 	}

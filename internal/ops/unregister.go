@@ -14,7 +14,7 @@ func (a *Admin) UnregisterBroker(ctx context.Context, id int32) error {
 	if err != nil {
 		return err
 	}
-	return onCluster(responseError(resp.ErrorCode, resp.ErrorMessage), acl.Alter)
+	return OnCluster(ResponseError(resp.ErrorCode, resp.ErrorMessage), acl.Alter)
 }
 
 // UnregisterController removes a controller's registration. It does not change the voters.
@@ -23,5 +23,5 @@ func (a *Admin) UnregisterController(ctx context.Context, id int32) error {
 	if err != nil {
 		return err
 	}
-	return onCluster(responseError(resp.ErrorCode, resp.ErrorMessage), acl.Alter)
+	return OnCluster(ResponseError(resp.ErrorCode, resp.ErrorMessage), acl.Alter)
 }

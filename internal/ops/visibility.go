@@ -45,7 +45,7 @@ func (a *Admin) RequireCompleteView(ctx context.Context, img *metadata.Image, br
 	defer cancel()
 	live := img.LiveBrokers()
 	responses := make([]*kmsg.DescribeLogDirsResponse, len(live))
-	errs := forEach(len(live), func(i int) (err error) {
+	errs := ForEach(len(live), func(i int) (err error) {
 		responses[i], err = a.logDirs(listing, live[i])
 		return err
 	})
@@ -85,7 +85,7 @@ func (a *Admin) requireDescribable(ctx context.Context, img *metadata.Image, top
 	}
 	switch named := slices.DeleteFunc(slices.Clone(hidden), func(name string) bool { return name == anyTopic }); {
 	case len(named) > 0:
-		return fmt.Errorf("%w; the operation requires DESCRIBE on %s", ErrIncompleteView, someNames(named))
+		return fmt.Errorf("%w; the operation requires DESCRIBE on %s", ErrIncompleteView, SomeNames(named))
 	case len(hidden) > 0:
 		return fmt.Errorf("%w; an offline broker or log directory may have replicas of any topic, so the operation requires "+
 			"DESCRIBE on all topics", ErrIncompleteView)
@@ -149,7 +149,7 @@ func (a *Admin) StoredTopics(ctx context.Context) ([]string, error) {
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(topics)), onCluster(err, acl.Describe)
+	return slices.Sorted(maps.Keys(topics)), OnCluster(err, acl.Describe)
 }
 
 func (a *Admin) logDirs(ctx context.Context, broker model.BrokerID) (*kmsg.DescribeLogDirsResponse, error) {
@@ -157,7 +157,7 @@ func (a *Admin) logDirs(ctx context.Context, broker model.BrokerID) (*kmsg.Descr
 	if err != nil {
 		return nil, err
 	}
-	return resp, onCluster(kerr.ErrorForCode(resp.ErrorCode), acl.Describe)
+	return resp, OnCluster(kerr.ErrorForCode(resp.ErrorCode), acl.Describe)
 }
 
 // dirTopics lists the topics with a current or future replica in a log directory, regardless of topic ACLs.
@@ -183,14 +183,14 @@ func (a *Admin) dirTopics(ctx context.Context, broker model.BrokerID, dir string
 func (a *Admin) RequireEmptyDir(ctx context.Context, broker model.BrokerID, dir string) error {
 	topics, err := a.dirTopics(ctx, broker, dir)
 	if err == nil && len(topics) > 0 {
-		err = fmt.Errorf("%s on broker %d still has replicas of %s; run the command again", legible.Line(dir), broker, someNames(topics))
+		err = fmt.Errorf("%s on broker %d still has replicas of %s; run the command again", legible.Line(dir), broker, SomeNames(topics))
 	}
 	return err
 }
 
 // StoredIntent returns the placement configs that the controller enforces, which are none under Apache Kafka.
 func (a *Admin) StoredIntent(ctx context.Context) (map[string]string, error) {
-	st, err := a.queryPlacement(ctx, placement.Query{Limit: 1})
+	st, err := a.QueryPlacement(ctx, placement.Query{Limit: 1})
 	if st == nil {
 		return nil, err
 	}

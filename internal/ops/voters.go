@@ -145,7 +145,7 @@ func (a *Admin) ChangeVoters(ctx context.Context, c VoterChange) error {
 			return nil
 		}
 	}
-	return onCluster(err, acl.Alter)
+	return OnCluster(err, acl.Alter)
 }
 
 func (a *Admin) sendVoterChange(ctx context.Context, c VoterChange) error {
@@ -156,7 +156,7 @@ func (a *Admin) sendVoterChange(ctx context.Context, c VoterChange) error {
 		if err != nil {
 			return err
 		}
-		return responseError(resp.ErrorCode, resp.ErrorMessage)
+		return ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.ClusterID, req.VoterID, req.VoterDirectoryID = &c.cluster, c.Node, c.Directory
@@ -168,5 +168,5 @@ func (a *Admin) sendVoterChange(ctx context.Context, c VoterChange) error {
 	if err != nil {
 		return err
 	}
-	return responseError(resp.ErrorCode, resp.ErrorMessage)
+	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }

@@ -23,6 +23,7 @@ import (
 	"tidemark/internal/explain"
 	"tidemark/internal/objstore"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/tierrecovery"
 	"tidemark/internal/tier/inventory"
 	"tidemark/internal/tier/layout"
 	"tidemark/test/cluster"
@@ -177,14 +178,14 @@ func recoverUntil(t *testing.T, c *cluster.Cluster, dir, step string) {
 	defer cl.Close()
 	bucket, _ := layout.Open(objstore.Config{Dir: dir})
 	admin := ops.NewAdmin(cl)
-	var plan *ops.RecoveryPlan
+	var plan *tierrecovery.Plan
 	wait.For(t, remoteStorePatience, func() (err error) {
-		plan, err = admin.PlanRecovery(t.Context(), ops.TieredRecovery{Bucket: bucket, Partitions: 2, ReplicationFactor: -1})
+		plan, err = tierrecovery.NewPlan(t.Context(), admin, tierrecovery.Options{Bucket: bucket, Partitions: 2, ReplicationFactor: -1})
 		return err
 	})
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		err := admin.Recover(t.Context(), plan, remoteStorePatience, func(s string) {
+		err := tierrecovery.Recover(t.Context(), admin, plan, remoteStorePatience, func(s string) {
 			if strings.Contains(s, step) {
 				runtime.Goexit()
 			}

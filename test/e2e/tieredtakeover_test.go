@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/objstore"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/tierrecovery"
 	"tidemark/internal/producer"
 	"tidemark/internal/record"
 	"tidemark/internal/tier"
@@ -74,9 +75,9 @@ func TestTieredRecoveryIsCancelledAndRepeated(t *testing.T) {
 	fillBucket(t, bucket, "events", "orders")
 	c := tieredDirCluster(t, 1, dir, "rsm.config.key.prefix=prod-")
 	admin := ops.NewAdmin(cluster.Client(t, c.Bootstrap()))
-	var plan *ops.RecoveryPlan
+	var plan *tierrecovery.Plan
 	wait.For(t, remoteStorePatience, func() (err error) {
-		plan, err = admin.PlanRecovery(t.Context(), ops.TieredRecovery{Bucket: bucket, Topics: ops.TieredSelection{"orders"},
+		plan, err = tierrecovery.NewPlan(t.Context(), admin, tierrecovery.Options{Bucket: bucket, Topics: tierrecovery.Topics{"orders"},
 			Partitions: 5, ReplicationFactor: -1})
 		return err
 	})
@@ -84,7 +85,7 @@ func TestTieredRecoveryIsCancelledAndRepeated(t *testing.T) {
 	t.Log("the former owner expires a segment after the plan, and the recovery is interrupted before its last step")
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		err := admin.Recover(t.Context(), plan, remoteStorePatience, func(step string) {
+		err := tierrecovery.Recover(t.Context(), admin, plan, remoteStorePatience, func(step string) {
 			if strings.Contains(step, "taking over") {
 				oldest, _ := filepath.Glob(fmt.Sprintf("%sorders-*/0/%020d-*", location, 0))
 				for _, file := range oldest {

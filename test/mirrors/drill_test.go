@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/lostfound"
 	"tidemark/internal/mirror"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/failback"
 	"tidemark/internal/vfs"
 	"tidemark/test/cluster"
 	"tidemark/test/level"
@@ -208,15 +209,15 @@ func TestFailbackWaitsForQuietProducers(t *testing.T) {
 	west.rejects("mirrors revert", "failback", "dr", "--source", east.addr, "--yes")
 	live := &kgo.Record{Topic: "orders", Value: []byte("live"), Timestamp: time.Now().Add(-time.Hour)}
 	east.ok(east.cl.ProduceSync(t.Context(), live).FirstErr())
-	failback := []string{"failback", "back", "--source", west.addr, "--yes", "--wait"}
-	east.rejects("may still be in production", append(failback, "--timeout", "1s")...)
+	command := []string{"failback", "back", "--source", west.addr, "--yes", "--wait"}
+	east.rejects("may still be in production", append(command, "--timeout", "1s")...)
 	m := west.await("dr", "the fork", func(m *report.Mirror) bool { return m.State == mirror.Promoted })
 	east.brokerRejects("without writes", mirror.Request{Action: mirror.Failback, Mirror: "back",
-		Settings: &mirror.Settings{Source: []string{west.addr}}, Topics: []mirror.TopicRequest{ops.FailbackRequest(m.Topics[0])}})
+		Settings: &mirror.Settings{Source: []string{west.addr}}, Topics: []mirror.TopicRequest{failback.TopicRequest(m.Topics[0])}})
 	east.produce("orders", 0, "still")
 	east.wantValues("orders", "live still")
 	if level.IsLong() {
-		east.mirrors(failback...)
+		east.mirrors(command...)
 		east.wantValues("orders", "")
 	}
 }

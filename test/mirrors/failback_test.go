@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/lostfound"
 	"tidemark/internal/mirror"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/failback"
 	"tidemark/internal/record"
 	"tidemark/internal/vfs"
 	"tidemark/test/cluster"
@@ -246,14 +247,14 @@ func TestFailOverAndBack(t *testing.T) {
 			lost[topic.Topic] = append(lost[topic.Topic], unfinishedAt(log, fork))
 		}
 	}
-	failback := []string{"failback", "back", "--source", west.addr, "--yes"}
-	var preview struct{ Plan ops.FailbackPlan }
-	east.ok(json.Unmarshal([]byte(east.repeat(append(failback, "--dry-run", "-o", "json")...)), &preview))
+	command := []string{"failback", "back", "--source", west.addr, "--yes"}
+	var preview struct{ Plan failback.Plan }
+	east.ok(json.Unmarshal([]byte(east.repeat(append(command, "--dry-run", "-o", "json")...)), &preview))
 	if len(preview.Plan.Discard) != 3*loadPartitions || !slices.Contains(preview.Plan.CappedGroups, "only-east") {
 		t.Errorf("the preview is %+v", preview.Plan)
 	}
-	east.interrupt("back", func(m *report.Mirror) bool { return m.TopicCount > 0 }, failback...)
-	east.repeat(append(failback, "--wait")...)
+	east.interrupt("back", func(m *report.Mirror) bool { return m.TopicCount > 0 }, command...)
+	east.repeat(append(command, "--wait")...)
 	east.repeat("verify", "back")
 	east.wantSaved(&promoted, before)
 	east.awaitOffset("only-east", "orders", int64(promoted.Topics[1].Statuses[0].Takeover.Fork))

@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/explain"
 	"tidemark/internal/mirror"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/failback"
 	"tidemark/test/cluster"
 	"tidemark/test/level"
 	"tidemark/test/wait"
@@ -74,7 +75,7 @@ func TestFailbackNamesTheBatchAtTheFork(t *testing.T) {
 	east.commit("billing", "orders", 2)
 	west.mirrors("failover", "dr", "--yes")
 
-	var preview struct{ Plan ops.FailbackPlan }
+	var preview struct{ Plan failback.Plan }
 	east.ok(json.Unmarshal([]byte(east.mirrors("failback", "back", "--source", west.addr, "--dry-run", "-o", "json")), &preview))
 	plan := preview.Plan
 	if len(plan.Discard) != 1 || plan.Discard[0].Range != (mirror.Range{From: 1, To: 4}) || len(plan.CappedGroups) != 1 {

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/cli/output"
 	"tidemark/internal/config"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/migration"
 )
 
 // New returns the migrate command.
@@ -37,17 +38,18 @@ tidemark storage check on each node.`,
 	f.Add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
-			check, err := admin.CheckMigration(ctx, ops.BrokerSupport{Tiering: config.UnsupportedTiering, Ignored: func(name string) bool {
+			support := migration.BrokerSupport{Tiering: config.UnsupportedTiering, Ignored: func(name string) bool {
 				key, _ := config.Lookup(name)
 				return key.Status == config.Later || key.Status == config.Protective
-			}})
+			}}
+			check, err := migration.Check(ctx, admin, support)
 			switch {
 			case err != nil:
 				return err
 			case f.Output == "json":
 				err = output.JSON(env.Out, check)
 			default:
-				err = printNodes(env.Out, check.Migration)
+				err = printNodes(env.Out, check.Status)
 				printList(env.Out, "Blockers", check.Blockers)
 				printList(env.Out, "Differences", check.Differences)
 				printList(env.Out, "Steps", check.Steps)
@@ -72,7 +74,7 @@ func printList(w io.Writer, title string, items []string) {
 	}
 }
 
-func printNodes(w io.Writer, m *ops.Migration) error {
+func printNodes(w io.Writer, m *migration.Status) error {
 	var rows [][]string
 	for _, n := range m.Nodes {
 		var roles []string
@@ -82,7 +84,7 @@ func printNodes(w io.Writer, m *ops.Migration) error {
 		switch {
 		case n.ID == m.Leader:
 			roles = append(roles, "active controller")
-		case n.Voter && n.Software == ops.RunsTidemark && m.LeaderSoftware == ops.RunsKafka:
+		case n.Voter && n.Software == migration.RunsTidemark && m.LeaderSoftware == migration.RunsKafka:
 			roles = append(roles, "standby controller")
 		case n.Voter:
 			roles = append(roles, "controller")
@@ -103,7 +105,7 @@ func newStatus(env command.Env) *cobra.Command {
 	f.Add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
-			m, err := admin.Migration(ctx)
+			m, err := migration.Describe(ctx, admin)
 			switch {
 			case err != nil:
 				return err
@@ -134,7 +136,7 @@ after a rollback. Share groups keep running.`,
 	confirm.Add(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
-			plan, err := admin.PlanPreparation(ctx)
+			plan, err := migration.PlanPreparation(ctx, admin)
 			if err != nil {
 				return err
 			}

@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/legible"
 	"tidemark/internal/mirror"
 	"tidemark/internal/mirror/switchover"
-	"tidemark/internal/ops"
+	"tidemark/internal/ops/failback"
 )
 
 const failbackHelp = `Make the former source follow the cluster that was promoted in its place. Run it
@@ -39,7 +39,7 @@ func newFailback(env command.Env) *cobra.Command {
 			return err
 		}
 		s.Topics = nil
-		request := ops.Failback{Mirror: t.name, Settings: s, Topics: t.topics, Unsaved: unsaved, FollowRetention: followRetention}
+		request := failback.Options{Mirror: t.name, Settings: s, Topics: t.topics, Unsaved: unsaved, FollowRetention: followRetention}
 		p, err := t.planQuietFailback(ctx, request)
 		if err != nil {
 			return err
@@ -66,14 +66,14 @@ func newFailback(env command.Env) *cobra.Command {
 			Done:  "The topics follow the source. To move the clients back, run " + t.switchHere(s.Credentials),
 			Apply: func() error {
 				// Producers may have returned while the records were counted, or while the question was open.
-				again, err := t.admin.PlanFailback(ctx, request)
+				again, err := failback.NewPlan(ctx, t.admin, request)
 				if err != nil {
 					return err
 				}
 				if len(again.Produced) > 0 {
 					return errors.New("nothing was changed, because producers write to this cluster again")
 				}
-				if err := t.admin.Failback(ctx, p); err != nil {
+				if err := failback.Apply(ctx, t.admin, p); err != nil {
 					return err
 				}
 				t.awaitBrokers(ctx, func(m *report.Mirror) bool {
@@ -95,7 +95,7 @@ func newFailback(env command.Env) *cobra.Command {
 	return c
 }
 
-func (t *target) printFailback(w io.Writer, p *ops.FailbackPlan) error {
+func (t *target) printFailback(w io.Writer, p *failback.Plan) error {
 	fmt.Fprintf(w, "Follow cluster %s with %s: %s\n", legible.Line(p.SourceClusterID), output.Count(len(p.Topics), "topic"),
 		legible.Line(output.OrDash(someOf(p.Topics))))
 	if len(p.Following) > 0 {
@@ -119,11 +119,11 @@ func (t *target) printFailback(w io.Writer, p *ops.FailbackPlan) error {
 }
 
 // planQuietFailback returns a plan once no producer has written for report.QuietPeriod.
-func (t *target) planQuietFailback(ctx context.Context, f ops.Failback) (p *ops.FailbackPlan, err error) {
+func (t *target) planQuietFailback(ctx context.Context, f failback.Options) (p *failback.Plan, err error) {
 	const advice = "if the failover was a drill or a mistake, stop this command and run tidemark mirrors revert on the promoted cluster"
 	err = t.awaitQuiet(ctx, report.QuietPeriod, advice,
 		func(ctx context.Context) (produced map[string]int64, _ []report.MirrorRange, err error) {
-			p, err = t.admin.PlanFailback(ctx, f)
+			p, err = failback.NewPlan(ctx, t.admin, f)
 			if err != nil {
 				return nil, nil, err
 			}

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/loadtest"
 )
 
 func newConsume(env command.Env) *cobra.Command {
@@ -29,7 +30,7 @@ latency from the record timestamps. This requires synchronized clocks.`,
 			return err
 		}
 		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
-			load := ops.ConsumeLoad{Load: f.load, Follow: *follow}
+			load := loadtest.ConsumeLoad{Load: f.load, Follow: *follow}
 			if load.Start, load.End, err = admin.TopicRange(ctx, load.Topic); err != nil {
 				return err
 			}
@@ -45,7 +46,7 @@ latency from the record timestamps. This requires synchronized clocks.`,
 			case expected == 0:
 				expected = stored
 			}
-			return f.measure(env, expected, func(m *ops.Meter) (ops.PerfResult, error) { return load.Run(ctx, opts, m) })
+			return f.measure(env, expected, func(m *loadtest.Meter) (loadtest.Result, error) { return load.Run(ctx, opts, m) })
 		})
 	}
 	return c

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/cli/output"
 	"tidemark/internal/explain"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/loadtest"
 )
 
 // New returns the perf command.
@@ -28,7 +29,7 @@ func New(env command.Env) *cobra.Command {
 // loadFlags are shared by both tests.
 type loadFlags struct {
 	client.AdminFlags
-	load ops.Load
+	load loadtest.Load
 }
 
 func (f *loadFlags) add(c *cobra.Command) {
@@ -48,8 +49,8 @@ func (f *loadFlags) parse(c *cobra.Command, topic string) error {
 
 // measure runs a test with a progress bar, and prints its result even if it fails midway.
 // expected is the number of records, or 0 if that is unknown.
-func (f *loadFlags) measure(env command.Env, expected int64, run func(*ops.Meter) (ops.PerfResult, error)) error {
-	var meter ops.Meter
+func (f *loadFlags) measure(env command.Env, expected int64, run func(*loadtest.Meter) (loadtest.Result, error)) error {
+	var meter loadtest.Meter
 	var wg sync.WaitGroup
 	done, began := make(chan struct{}), time.Now()
 	wg.Go(func() {

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/loadtest"
 )
 
 const defaultRecords = 100_000
@@ -111,12 +112,12 @@ func (f *produceFlags) run(ctx context.Context, env command.Env, admin *ops.Admi
 			return err
 		}
 	}
-	load := ops.ProduceLoad{Load: f.load, RecordBytes: int(size), Rate: f.rate, Linger: f.batching.linger}
+	load := loadtest.ProduceLoad{Load: f.load, RecordBytes: int(size), Rate: f.rate, Linger: f.batching.linger}
 	if f.batching.bytes > int64(limit) {
 		fmt.Fprintf(env.Err, "warning: batches are limited to %d bytes for this topic; check its max.message.bytes\n", limit)
 	}
 	opts = append(opts, f.batching.options(size, limit)...)
-	return f.measure(env, load.Records, func(m *ops.Meter) (ops.PerfResult, error) {
+	return f.measure(env, load.Records, func(m *loadtest.Meter) (loadtest.Result, error) {
 		result, err := load.Run(ctx, opts, m)
 		return result, admin.ExplainRejectedWrite(ctx, topic, err)
 	})

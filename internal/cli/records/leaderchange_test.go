@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/cli/command"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/browse"
 	"tidemark/internal/record"
 )
 
@@ -185,15 +186,15 @@ func TestOtherReadersAcrossLeaderChanges(t *testing.T) {
 	}
 	for _, newestFirst := range []bool{false, true} {
 		for _, to := range []int64{3, 5} { // a caller may write a range that ends beyond the log
-			search := ops.RecordSearch{Topic: "t", Ranges: []ops.OffsetRange{{To: to}}, NewestFirst: newestFirst, Limit: 9,
-				Budget: time.Minute, Keep: func(ops.BrowsedRecord) any { return nil }}
-			page, err := behind().SearchRecords(t.Context(), search)
+			search := browse.RecordSearch{Topic: "t", Ranges: []ops.OffsetRange{{To: to}}, NewestFirst: newestFirst, Limit: 9,
+				Budget: time.Minute, Keep: func(browse.Record) any { return nil }}
+			page, err := browse.SearchRecords(t.Context(), behind(), search)
 			if err != nil || len(page.Matches) != 3 || len(page.Remaining) > 0 {
 				t.Errorf("the search up to %d ended with %+v, %v", to, page, err)
 			}
 		}
 	}
-	if _, err := behind().RecordAt(t.Context(), "t", 0, 1); err != nil {
+	if _, err := browse.RecordAt(t.Context(), behind(), "t", 0, 1); err != nil {
 		t.Errorf("no record: %v", err)
 	}
 	topic := ops.TopicState{Name: "t", Partitions: []ops.PartitionState{{}}}

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/legible"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/tierrecovery"
 )
 
 const cancelHelp = `Cancel the incomplete recovery of a topic. The topic is removed from the cluster
@@ -29,7 +30,7 @@ func newCancel(env command.Env) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		topic := args[0]
 		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
-			if err := admin.CancelRecovery(ctx, topic, true); err != nil {
+			if err := tierrecovery.Cancel(ctx, admin, topic, true); err != nil {
 				return err
 			}
 			return ch.Run(ctx, env, f.Output, change.Plan{
@@ -39,7 +40,7 @@ func newCancel(env command.Env) *cobra.Command {
 					return err
 				},
 				Question: "Cancel the recovery of " + topic + "?",
-				Apply:    func() error { return admin.CancelRecovery(ctx, topic, false) },
+				Apply:    func() error { return tierrecovery.Cancel(ctx, admin, topic, false) },
 				Done:     "Cancelled the recovery of " + topic + ".",
 			})
 		})

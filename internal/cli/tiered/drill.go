@@ -9,13 +9,13 @@ import (
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/objstore"
-	"tidemark/internal/ops"
+	"tidemark/internal/ops/tierrecovery"
 	"tidemark/internal/tier/inventory"
 	"tidemark/internal/tier/layout"
 )
 
 func newDrill(env command.Env) *cobra.Command {
-	var topics ops.TieredSelection
+	var topics tierrecovery.Topics
 	var format string
 	c := &cobra.Command{Use: "drill LOCATION", Short: "Test a recovery without taking over the bucket", Args: locationArg,
 		Long: `Download and check every segment, apply the rules of tidemark tiered recover,
@@ -33,7 +33,7 @@ The exit code is 1 if a recovery would stop or lose uploaded records.
 			if err != nil {
 				return fmt.Errorf("the drill failed: %w", err)
 			}
-			inv, err := ops.DrillRecovery(ctx, b, topics)
+			inv, err := tierrecovery.Drill(ctx, b, topics)
 			if err == nil {
 				err = compareWithExtents(ctx, env, b, extents, inv.Topics)
 			}

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/cli/output"
 	"tidemark/internal/legible"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/tierrecovery"
 	"tidemark/internal/tier/inventory"
 	"tidemark/internal/tier/layout"
 )
@@ -38,9 +39,9 @@ func compareWithExtents(ctx context.Context, env command.Env, b layout.Bucket, e
 }
 
 // compareWithCluster fails if the bucket lacks segments that the cluster lists.
-func compareWithCluster(ctx context.Context, env command.Env, f *client.Flags, b layout.Bucket, topics ops.TieredSelection) error {
+func compareWithCluster(ctx context.Context, env command.Env, f *client.Flags, b layout.Bucket, topics tierrecovery.Topics) error {
 	return f.WithAdmin(ctx, env, func(ctx context.Context, admin *ops.Admin) error {
-		missing, err := admin.MissingSegments(ctx, b, topics)
+		missing, err := tierrecovery.MissingSegments(ctx, admin, b, topics)
 		if err != nil || len(missing) == 0 {
 			return err
 		}

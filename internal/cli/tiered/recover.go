@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/legible"
 	"tidemark/internal/objstore"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/tierrecovery"
 	"tidemark/internal/tier/inventory"
 	"tidemark/internal/tier/layout"
 )
@@ -42,7 +43,7 @@ run tidemark tiered cancel first.
 func newRecover(env command.Env) *cobra.Command {
 	var f client.AdminFlags
 	var ch change.Flags
-	var r ops.TieredRecovery
+	var r tierrecovery.Options
 	var configs, groups []string
 	var rewind bool
 	patience := flags.Duration(2 * time.Minute)
@@ -85,7 +86,7 @@ func newRecover(env command.Env) *cobra.Command {
 			config, _ := objstore.ParseLocation(args[0]) // withBucket has validated it
 			r.Bucket, r.Endpoint = b, config.S3.Endpoint
 			return f.WithAdmin(ctx, env, func(ctx context.Context, admin *ops.Admin) error {
-				plan, err := admin.PlanRecovery(ctx, r)
+				plan, err := tierrecovery.NewPlan(ctx, admin, r)
 				if err != nil {
 					return err
 				}
@@ -99,12 +100,12 @@ func newRecover(env command.Env) *cobra.Command {
 					groups = askForRewinds(ctx, env, &ch, plan)
 				}
 				if rewind || len(groups) > 0 {
-					if err := admin.PlanRewinds(ctx, plan, groups); err != nil {
+					if err := tierrecovery.PlanRewinds(ctx, admin, plan, groups); err != nil {
 						return err
 					}
 				}
 				err = ch.Run(ctx, env, f.Output, recoveryChange(env, plan, r.Partitions == 0, func() error {
-					return admin.Recover(ctx, plan, time.Duration(patience),
+					return tierrecovery.Recover(ctx, admin, plan, time.Duration(patience),
 						func(step string) { fmt.Fprintln(env.Err, legible.Line(step)) })
 				}))
 				if err == nil && len(plan.Offline) > 0 {
@@ -118,7 +119,7 @@ func newRecover(env command.Env) *cobra.Command {
 }
 
 // askForRewinds lets the user of a terminal choose the groups. Only the operator knows which of them wrote the lost records.
-func askForRewinds(ctx context.Context, env command.Env, ch *change.Flags, plan *ops.RecoveryPlan) (chosen []string) {
+func askForRewinds(ctx context.Context, env command.Env, ch *change.Flags, plan *tierrecovery.Plan) (chosen []string) {
 	if len(plan.Groups) == 0 || ch.Yes || ch.DryRun || !command.IsTerminal(env.In) {
 		return nil
 	}
@@ -133,7 +134,7 @@ func askForRewinds(ctx context.Context, env command.Env, ch *change.Flags, plan 
 	return chosen
 }
 
-func recoveryChange(env command.Env, plan *ops.RecoveryPlan, guessedPartitions bool, apply func() error) change.Plan {
+func recoveryChange(env command.Env, plan *tierrecovery.Plan, guessedPartitions bool, apply func() error) change.Plan {
 	c := change.Plan{JSON: plan, Apply: apply, Print: func(w io.Writer) error { return printPlan(w, plan) }}
 	count := output.Count(len(plan.Topics), "topic")
 	if partitions := output.Count(len(plan.InPlace), "offline partition"); len(plan.Topics) == 0 && len(plan.InPlace) > 0 {
@@ -209,7 +210,7 @@ func warnOfDiscardedHistories(env command.Env, topics []*inventory.Topic) {
 	}
 }
 
-func plannedTopics(plan *ops.RecoveryPlan) (topics []*inventory.Topic) {
+func plannedTopics(plan *tierrecovery.Plan) (topics []*inventory.Topic) {
 	for _, t := range plan.Topics {
 		topics = append(topics, t.Topic)
 	}
@@ -219,7 +220,7 @@ func plannedTopics(plan *ops.RecoveryPlan) (topics []*inventory.Topic) {
 	return topics
 }
 
-func inPlaceSteps(plan *ops.RecoveryPlan) (lines []string) {
+func inPlaceSteps(plan *tierrecovery.Plan) (lines []string) {
 	for _, p := range plan.InPlace {
 		lines = append(lines, fmt.Sprintf("Recover %s in place. Any records from offset %d on are not in the bucket, and are lost.",
 			p.ID(), p.End))
@@ -243,7 +244,7 @@ func inPlaceSteps(plan *ops.RecoveryPlan) (lines []string) {
 	return lines
 }
 
-func lastUpload(plan *ops.RecoveryPlan) time.Time {
+func lastUpload(plan *tierrecovery.Plan) time.Time {
 	var latest int64
 	for _, t := range plan.Topics {
 		for _, p := range t.Partitions {
@@ -253,7 +254,7 @@ func lastUpload(plan *ops.RecoveryPlan) time.Time {
 	return time.UnixMilli(latest)
 }
 
-func printPlan(w io.Writer, plan *ops.RecoveryPlan) error {
+func printPlan(w io.Writer, plan *tierrecovery.Plan) error {
 	fmt.Fprintf(w, "Location:     %s\nFrom cluster: %s\nTo cluster:   %s\n\n", legible.Line(plan.Location),
 		legible.Line(output.OrDash(plan.Owner)), legible.Line(plan.ClusterID))
 	topics, lines := plannedTopics(plan), inPlaceSteps(plan)

@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/cli/output"
 	"tidemark/internal/legible"
 	"tidemark/internal/objstore"
-	"tidemark/internal/ops"
+	"tidemark/internal/ops/tierrecovery"
 	"tidemark/internal/tier/inventory"
 	"tidemark/internal/tier/layout"
 )
@@ -31,7 +31,7 @@ func New(env command.Env) *cobra.Command {
 
 var locationArg = flags.ExactArgs(1, "a directory or s3://BUCKET/PREFIX")
 
-func addTopicFlag(c *cobra.Command, topics *ops.TieredSelection) {
+func addTopicFlag(c *cobra.Command, topics *tierrecovery.Topics) {
 	c.Flags().StringSliceVar((*[]string)(topics), "topic", nil, "only these topics, as `NAME` or NAME:ID (default: all)")
 	flags.NonEmpty(c, "topic")
 }
@@ -55,7 +55,7 @@ func withBucket(ctx context.Context, env command.Env, location string, do func(c
 }
 
 func newList(env command.Env) *cobra.Command {
-	var topics ops.TieredSelection
+	var topics tierrecovery.Topics
 	var format string
 	c := &cobra.Command{Use: "list LOCATION", Short: "List the topics and offsets in a bucket", Args: locationArg,
 		Long:    "List each partition's uploaded offsets. No cluster is needed.\n\n" + objstore.LocationHelp,
@@ -64,7 +64,7 @@ func newList(env command.Env) *cobra.Command {
 	output.Flag(c, &format)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		return withBucket(cmd.Context(), env, args[0], func(ctx context.Context, b layout.Bucket) error {
-			inv, err := ops.ScanBucket(ctx, b, topics)
+			inv, err := tierrecovery.ScanBucket(ctx, b, topics)
 			if err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ func newList(env command.Env) *cobra.Command {
 }
 
 func newVerify(env command.Env) *cobra.Command {
-	var topics ops.TieredSelection
+	var topics tierrecovery.Topics
 	var format string
 	var parallel int
 	var cluster client.Flags
@@ -101,7 +101,7 @@ against the cluster's current segments, pass --bootstrap-server.
 			if err != nil {
 				return err
 			}
-			inv, err := ops.ScanBucket(ctx, b, topics)
+			inv, err := tierrecovery.ScanBucket(ctx, b, topics)
 			if err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/failback"
 	"tidemark/internal/record"
 )
 
@@ -17,9 +18,9 @@ const countTimeout = time.Minute
 
 // CountLosses sets p.Lost, and lowers the forks that lie inside a batch. It reads the discarded records, so it requires READ on the
 // topics. Without it, the leader of such a partition stops and names the batch, unless it runs release 0.4.
-func CountLosses(ctx context.Context, admin *ops.Admin, p *ops.FailbackPlan) error {
+func CountLosses(ctx context.Context, admin *ops.Admin, p *failback.Plan) error {
 	if len(p.Discard) == 0 {
-		p.Lost = &ops.LostRecords{}
+		p.Lost = &failback.LostRecords{}
 		return nil
 	}
 	lookup, cancel := context.WithTimeout(ctx, countTimeout)
@@ -44,14 +45,14 @@ func CountLosses(ctx context.Context, admin *ops.Admin, p *ops.FailbackPlan) err
 // batchReader returns the batches that have offsets in [from, to).
 type batchReader func(ctx context.Context, tp model.TopicPartition, from, to int64) ops.Batches
 
-func countLosses(ctx context.Context, p *ops.FailbackPlan, starts ops.Offsets, read batchReader) error {
+func countLosses(ctx context.Context, p *failback.Plan, starts ops.Offsets, read batchReader) error {
 	// The forks decide what is truncated, so they must not depend on how far the count gets.
 	if err := lowerForks(ctx, p, starts, read); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
-	lost := &ops.LostRecords{}
+	lost := &failback.LostRecords{}
 	for _, r := range p.Discard {
 		tp := model.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 		losses := mirror.Losses{Cut: r.From}
@@ -70,7 +71,7 @@ func countLosses(ctx context.Context, p *ops.FailbackPlan, starts ops.Offsets, r
 }
 
 // lowerForks reads the batch at each fork. It continues after a partition that cannot be read, but not after a timeout.
-func lowerForks(ctx context.Context, p *ops.FailbackPlan, starts ops.Offsets, read batchReader) error {
+func lowerForks(ctx context.Context, p *failback.Plan, starts ops.Offsets, read batchReader) error {
 	var first, expired error
 	var unchecked []model.TopicPartition
 	for i, r := range p.Discard {

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/failback"
 	"tidemark/internal/record"
 )
 
@@ -33,7 +34,7 @@ func TestForksAreLoweredEvenIfTheCountFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tail := mirror.Range{From: 7, To: 8}
-			p := &ops.FailbackPlan{Discard: []report.MirrorRange{{Topic: "a", Range: tail}, {Topic: "b", Range: tail}}}
+			p := &failback.Plan{Discard: []report.MirrorRange{{Topic: "a", Range: tail}, {Topic: "b", Range: tail}}}
 			err := countLosses(t.Context(), p, nil, func(_ context.Context, tp model.TopicPartition, _, _ int64) ops.Batches {
 				reads := 0
 				return func() (record.Batch, error) {

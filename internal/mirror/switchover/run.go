@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
 	"tidemark/internal/ops"
+	"tidemark/internal/ops/failback"
 )
 
 const (
@@ -268,7 +269,7 @@ func (s *Switch) finish(ctx context.Context, m *report.Mirror) (waitsFor string,
 		r := mirror.Request{Action: mirror.Failback, Mirror: s.ReverseMirror, Switch: s.id, Settings: &s.ReverseSettings,
 			ACLs: m.ACLBaseline}
 		for _, t := range m.Topics {
-			r.Topics = append(r.Topics, ops.FailbackRequest(t))
+			r.Topics = append(r.Topics, failback.TopicRequest(t))
 		}
 		results, err := s.clusters.Source.AlterMirror(ctx, r)
 		if err = cmp.Or(err, ops.TopicsError(results)); err != nil {

@@ -1,4 +1,4 @@
-package ops
+package migration
 
 import (
 	"slices"
@@ -7,33 +7,34 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 )
 
 func TestMigrationSteps(t *testing.T) {
-	combined := func(software ...Software) (nodes []MigrationNode) {
+	combined := func(software ...Software) (nodes []Node) {
 		for i, s := range software {
-			nodes = append(nodes, MigrationNode{ID: int32(i + 1), Broker: true, Voter: true, Software: s})
+			nodes = append(nodes, Node{ID: int32(i + 1), Broker: true, Voter: true, Software: s})
 		}
 		return nodes
 	}
 	for name, tc := range map[string]struct {
-		m       Migration
+		m       Status
 		steps   []string
 		warning string
 	}{
-		"untouched": {Migration{Leader: 1, LeaderSoftware: RunsKafka, Unprepared: []string{"streams.version"},
-			Nodes: append(combined(RunsKafka, RunsKafka, RunsKafka), MigrationNode{ID: 4, Broker: true, Software: RunsKafka})},
+		"untouched": {Status{Leader: 1, LeaderSoftware: RunsKafka, Unprepared: []string{"streams.version"},
+			Nodes: append(combined(RunsKafka, RunsKafka, RunsKafka), Node{ID: 4, Broker: true, Software: RunsKafka})},
 			[]string{"migrate prepare", "broker 4", "node 2 as Tidemark. Its controller waits",
 				"node 3 as Tidemark. There is no", "node 1"}, ""},
-		"standby catching up": {Migration{Leader: 1, LeaderSoftware: RunsKafka, UnderReplicated: 2,
+		"standby catching up": {Status{Leader: 1, LeaderSoftware: RunsKafka, UnderReplicated: 2,
 			Nodes: combined(RunsKafka, RunsTidemark, RunsKafka)}, []string{"Wait", "takes over", "joins"}, "tolerates 0 more"},
-		"offline node": {Migration{Leader: 1, LeaderSoftware: RunsKafka, Nodes: combined(RunsKafka, Offline, RunsKafka)},
+		"offline node": {Status{Leader: 1, LeaderSoftware: RunsKafka, Nodes: combined(RunsKafka, Offline, RunsKafka)},
 			[]string{"Start node 2", "node 3", "node 1"}, "Only 2 of 3"},
-		"dedicated standby": {Migration{Leader: 1, LeaderSoftware: RunsKafka, Nodes: combined(RunsKafka, StandbyOrOffline, RunsKafka)},
+		"dedicated standby": {Status{Leader: 1, LeaderSoftware: RunsKafka, Nodes: combined(RunsKafka, StandbyOrOffline, RunsKafka)},
 			[]string{"takes over", "joins"}, "Confirm that controller 2"},
-		"taken over": {Migration{Leader: 2, LeaderSoftware: RunsTidemark, Nodes: combined(RunsKafka, RunsTidemark, RunsTidemark)},
+		"taken over": {Status{Leader: 2, LeaderSoftware: RunsTidemark, Nodes: combined(RunsKafka, RunsTidemark, RunsTidemark)},
 			[]string{"node 1 as Tidemark. It joins"}, "Only 2 of 3"},
-		"complete": {Migration{Leader: 2, LeaderSoftware: RunsTidemark, Nodes: combined(RunsTidemark, RunsTidemark)}, nil, ""},
+		"complete": {Status{Leader: 2, LeaderSoftware: RunsTidemark, Nodes: combined(RunsTidemark, RunsTidemark)}, nil, ""},
 	} {
 		tc.m.plan()
 		if !slices.EqualFunc(tc.m.Steps, tc.steps, strings.Contains) || !strings.Contains(tc.m.Warning, tc.warning) ||
@@ -47,9 +48,9 @@ func TestMigrationCheckFindings(t *testing.T) {
 	img := metadata.Empty()
 	img.Topics.ByName["tight"] = &metadata.Topic{Partitions: []*metadata.Partition{{Replicas: []model.BrokerID{1, 2}}}}
 	img.Topics.ByName["spare"] = &metadata.Topic{Partitions: []*metadata.Partition{{Replicas: []model.BrokerID{1, 2, 3}}}}
-	c := MigrationCheck{Migration: &Migration{image: img, Unprepared: []string{"streams.version"}, features: map[string]Feature{
+	c := Readiness{Status: &Status{image: img, Unprepared: []string{"streams.version"}, features: map[string]ops.Feature{
 		"metadata.version": {Level: 99}, "streams.version": {Level: 2}, "group.version": {Level: 1}}}}
-	configs := map[string]Config{}
+	configs := map[string]ops.Config{}
 	for _, line := range []string{
 		"DEFAULT_CONFIG sasl.enabled.mechanisms GSSAPI",
 		"STATIC_BROKER_CONFIG listener.name.a.sasl.enabled.mechanisms PLAIN,GSSAPI",
@@ -61,10 +62,10 @@ func TestMigrationCheckFindings(t *testing.T) {
 		"STATIC_BROKER_CONFIG create.topic.policy.class.name com.example.Policy",
 	} {
 		f := strings.Fields(line)
-		configs[f[1]] = Config{Source: f[0], Name: f[1], Value: &f[2]}
+		configs[f[1]] = ops.Config{Source: f[0], Name: f[1], Value: &f[2]}
 	}
 	c.checkFeatures()
-	c.checkConfigs(map[model.BrokerID]map[string]Config{1: configs, 2: configs},
+	c.checkConfigs(map[model.BrokerID]map[string]ops.Config{1: configs, 2: configs},
 		func(name string) bool { return strings.Contains(name, "policy") })
 	c.checkPartitions(map[string]int{"tight": 2, "spare": 2})
 	if want := []string{"level 99", "Kerberos is not supported (brokers [1 2])", "dynamically",

@@ -1,4 +1,4 @@
-package ops
+package browse
 
 import (
 	"bytes"
@@ -13,33 +13,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/ops"
 )
-
-// OffsetRange is the offsets [From, To) of a partition.
-type OffsetRange struct {
-	Partition int32 `json:"partition"`
-	From      int64 `json:"from"`
-	To        int64 `json:"to"`
-}
 
 // RecordRanges splits the readable partitions of a selection at a position. It returns the offsets from
 // there on, or with before those up to there. The warning names a partition that is left out.
-func (a *Admin) RecordRanges(ctx context.Context, s Selection, at Position, before bool,
-) (ranges []OffsetRange, warning string, err error) {
-	tps, err := a.expand(ctx, s)
+func RecordRanges(ctx context.Context, a *ops.Admin, s ops.Selection, at ops.Position, before bool,
+) (ranges []ops.OffsetRange, warning string, err error) {
+	tps, err := a.Expand(ctx, s)
 	if err != nil {
 		return nil, "", err
 	}
-	start, end, err := a.logRanges(ctx, tps)
+	start, end, err := a.LogRanges(ctx, tps)
 	if err != nil {
 		if len(end) == 0 {
 			return nil, "", err
 		}
 		warning = "some partitions are left out: " + err.Error()
 	}
-	split, err := a.resolve(ctx, at, end)
-	for _, tp := range sortedPartitions(end) {
-		r := OffsetRange{tp.Partition, start[tp], end[tp]}
+	split, err := a.Resolve(ctx, at, end)
+	for _, tp := range ops.SortedPartitions(end) {
+		r := ops.OffsetRange{tp.Partition, start[tp], end[tp]}
 		if offset := min(max(split[tp], r.From), r.To); before {
 			r.To = offset
 		} else {
@@ -53,7 +47,7 @@ func (a *Admin) RecordRanges(ctx context.Context, s Selection, at Position, befo
 // RecordSearch is one bounded step of a search. Pass RecordPage.Remaining as Ranges to continue.
 type RecordSearch struct {
 	Topic       string
-	Ranges      []OffsetRange
+	Ranges      []ops.OffsetRange
 	NewestFirst bool
 	Contains    string // in the key, the value or a header, ignoring case; "" matches all
 	// Matches, if set, replaces Contains. It may be slow, so the deadline also applies within a Fetch response.
@@ -63,13 +57,13 @@ type RecordSearch struct {
 	// Budget is the time after which no further read begins.
 	Budget time.Duration
 	// Keep reduces a match to the part that the caller needs, so that the fetched batch can be freed.
-	Keep func(BrowsedRecord) any
+	Keep func(Record) any
 }
 
 // RecordPage is the result of a RecordSearch.
 type RecordPage struct {
 	Matches   []Match // in offset order within a partition, and merged by timestamp
-	Remaining []OffsetRange
+	Remaining []ops.OffsetRange
 	Warning   string
 }
 
@@ -82,18 +76,17 @@ type Match struct {
 }
 
 const (
-	searchFetchBytes = 256 << 10
 	// A backward search reads windows of offsets that grow while their records are small.
 	firstWindow, windowBytes, windowMax = 8, 1 << 20, 1 << 16
 )
 
 // SearchRecords reads one partition at a time, so it holds at most one fetch response and 2*Limit matches.
-func (a *Admin) SearchRecords(ctx context.Context, s RecordSearch) (RecordPage, error) {
+func SearchRecords(ctx context.Context, a *ops.Admin, s RecordSearch) (RecordPage, error) {
 	t, err := a.Topic(ctx, s.Topic)
 	if err != nil {
 		return RecordPage{}, err
 	}
-	page := RecordPage{Remaining: slices.DeleteFunc(slices.Clone(s.Ranges), func(r OffsetRange) bool { return r.From >= r.To })}
+	page := RecordPage{Remaining: slices.DeleteFunc(slices.Clone(s.Ranges), func(r ops.OffsetRange) bool { return r.From >= r.To })}
 	end, failed := time.Now().Add(s.Budget), 0
 	var dropped []Match
 	for i := range page.Remaining {
@@ -111,7 +104,7 @@ func (a *Admin) SearchRecords(ctx context.Context, s RecordSearch) (RecordPage, 
 		scan := partitionScan{a, s, t, &page.Remaining[i], bytes.ToLower([]byte(s.Contains)), time.Now().Add(left)}
 		found, err := scan.run(ctx)
 		if err != nil {
-			err = requires(fmt.Errorf("reading %s-%d: %w", s.Topic, scan.left.Partition, err), acl.Read, acl.Topic, s.Topic)
+			err = ops.Requires(fmt.Errorf("reading %s-%d: %w", s.Topic, scan.left.Partition, err), acl.Read, acl.Topic, s.Topic)
 			if failed++; failed == len(page.Remaining) || ctx.Err() != nil {
 				return page, err
 			}
@@ -120,7 +113,7 @@ func (a *Admin) SearchRecords(ctx context.Context, s RecordSearch) (RecordPage, 
 		page.Matches, dropped = mergeMatches(page.Matches, found, s)
 		giveBack(page.Remaining, dropped, s.NewestFirst)
 	}
-	page.Remaining = slices.DeleteFunc(page.Remaining, func(r OffsetRange) bool { return r.From >= r.To })
+	page.Remaining = slices.DeleteFunc(page.Remaining, func(r ops.OffsetRange) bool { return r.From >= r.To })
 	return page, nil
 }
 
@@ -139,9 +132,9 @@ func mergeMatches(a, b []Match, s RecordSearch) (kept, dropped []Match) {
 }
 
 // giveBack extends the ranges over matches that did not fit on the page.
-func giveBack(ranges []OffsetRange, dropped []Match, newestFirst bool) {
+func giveBack(ranges []ops.OffsetRange, dropped []Match, newestFirst bool) {
 	for _, m := range dropped {
-		r := &ranges[slices.IndexFunc(ranges, func(r OffsetRange) bool { return r.Partition == m.partition })]
+		r := &ranges[slices.IndexFunc(ranges, func(r ops.OffsetRange) bool { return r.Partition == m.partition })]
 		if newestFirst {
 			r.To = max(r.To, m.offset+1)
 		} else {
@@ -152,16 +145,16 @@ func giveBack(ranges []OffsetRange, dropped []Match, newestFirst bool) {
 
 // partitionScan shrinks left by what it has searched. It always makes progress, even after the deadline.
 type partitionScan struct {
-	admin    *Admin
+	admin    *ops.Admin
 	search   RecordSearch
 	topic    kadm.TopicDetail
-	left     *OffsetRange
+	left     *ops.OffsetRange
 	needle   []byte
 	deadline time.Time
 }
 
 func (p *partitionScan) run(ctx context.Context) ([]Match, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ops.ReadTimeout)
 	defer cancel()
 	if p.search.NewestFirst {
 		return p.backward(ctx)
@@ -193,11 +186,11 @@ func (p *partitionScan) backward(ctx context.Context) (found []Match, err error)
 			if !first && time.Now().After(p.deadline) {
 				return found, nil
 			}
-			var records []BrowsedRecord
+			var records []Record
 			if records, at, err = p.read(ctx, at, p.left.To); err != nil {
 				return found, err
 			}
-			size += searchFetchBytes
+			size += ops.FetchAtBytes
 			for _, r := range records[max(0, len(records)-p.search.Limit):] {
 				newest = append(newest, p.match(r))
 			}
@@ -214,13 +207,13 @@ func (p *partitionScan) backward(ctx context.Context) (found []Match, err error)
 	return found, nil
 }
 
-func (p *partitionScan) match(r BrowsedRecord) Match {
+func (p *partitionScan) match(r Record) Match {
 	return Match{p.search.Keep(r), r.Partition, r.Offset, r.Timestamp}
 }
 
 // read returns the matching records of one fetch, and the offset to read next.
-func (p *partitionScan) read(ctx context.Context, from, to int64) ([]BrowsedRecord, int64, error) {
-	records, next, err := p.admin.fetchAt(ctx, p.topic, p.left.Partition, from, p.search.ReadCommitted)
+func (p *partitionScan) read(ctx context.Context, from, to int64) ([]Record, int64, error) {
+	records, next, err := p.admin.FetchAt(ctx, p.topic, p.left.Partition, from, p.search.ReadCommitted)
 	if next <= from { // the leader has confirmed that the rest is beyond its end offset
 		next = to
 	}
@@ -233,7 +226,7 @@ func (p *partitionScan) read(ctx context.Context, from, to int64) ([]BrowsedReco
 		}
 		return r.Offset >= min(next, to) || !p.matches(r)
 	})
-	matches, err := p.admin.withOutcomes(ctx, p.topic, records, p.search.ReadCommitted)
+	matches, err := withOutcomes(ctx, p.admin, p.topic, records, p.search.ReadCommitted)
 	return matches, min(next, to), err
 }
 
@@ -244,35 +237,22 @@ func (p *partitionScan) matches(r *kgo.Record) bool {
 	return RecordContains(r, p.needle)
 }
 
-func (a *Admin) fetchAt(ctx context.Context, t kadm.TopicDetail, partition int32, offset int64, committed bool,
-) ([]*kgo.Record, int64, error) {
-	p, ok := t.Partitions[partition]
-	switch {
-	case !ok:
-		return nil, offset, codeErrorf(kerr.UnknownTopicOrPartition, "topic %s has no partition %d", t.Topic, partition)
-	case p.Leader < 0:
-		return nil, offset, codeErrorf(kerr.LeaderNotAvailable, "the partition has no leader")
-	}
-	return Fetch{Topic: t.Topic, TopicID: t.ID, Partition: partition, Leader: p.Leader, Offset: offset, MaxBytes: searchFetchBytes,
-		ReadCommitted: committed, Meter: a.reading}.confirmed(ctx, a.cl)
-}
-
 // RecordAt returns the record with exactly this offset.
-func (a *Admin) RecordAt(ctx context.Context, topic string, partition int32, offset int64) (BrowsedRecord, error) {
+func RecordAt(ctx context.Context, a *ops.Admin, topic string, partition int32, offset int64) (Record, error) {
 	t, err := a.Topic(ctx, topic)
 	if err != nil {
-		return BrowsedRecord{}, err
+		return Record{}, err
 	}
-	records, _, err := a.fetchAt(ctx, t, partition, offset, false)
+	records, _, err := a.FetchAt(ctx, t, partition, offset, false)
 	if len(records) > 0 && records[0].Offset == offset {
-		found, err := a.withOutcomes(ctx, t, records[:1], false)
+		found, err := withOutcomes(ctx, a, t, records[:1], false)
 		if err != nil {
-			return BrowsedRecord{}, err
+			return Record{}, err
 		}
 		return found[0], nil
 	}
 	if err == nil || err == kerr.OffsetOutOfRange {
-		err = codeErrorf(kerr.OffsetOutOfRange, "%s-%d has no record at offset %d; it may have been deleted", topic, partition, offset)
+		err = ops.CodeErrorf(kerr.OffsetOutOfRange, "%s-%d has no record at offset %d; it may have been deleted", topic, partition, offset)
 	}
-	return BrowsedRecord{}, requires(err, acl.Read, acl.Topic, topic)
+	return Record{}, ops.Requires(err, acl.Read, acl.Topic, topic)
 }

@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/inventory"
 )
@@ -23,11 +24,11 @@ type segmentStates struct {
 	deleting   map[model.UUID]bool
 }
 
-// segmentStates reads the metadata partitions that cover t.
-func (a *Admin) segmentStates(ctx context.Context, t *inventory.Topic) (known segmentStates, err error) {
+// readSegmentStates reads the metadata partitions that cover t.
+func readSegmentStates(ctx context.Context, a *ops.Admin, t *inventory.Topic) (known segmentStates, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
-	topics, err := a.adm.ListTopics(kadm.WithAuthorizedOps(ctx), tier.MetadataTopic)
+	topics, err := a.Kadm().ListTopics(kadm.WithAuthorizedOps(ctx), tier.MetadataTopic)
 	if err == nil {
 		err = topics.Error()
 	}
@@ -38,7 +39,7 @@ func (a *Admin) segmentStates(ctx context.Context, t *inventory.Topic) (known se
 	}
 	known = segmentStates{int32(len(topics[tier.MetadataTopic].Partitions)), map[int32][]tier.Segment{},
 		map[model.UUID]bool{}, map[model.UUID]bool{}}
-	err = a.readSegmentRecords(ctx, t, known.partitions, func(r tier.Record) {
+	err = readSegmentRecords(ctx, a, t, known.partitions, func(r tier.Record) {
 		if r.Segment.State == tier.CopyStarted {
 			known.started[r.Partition.Index] = append(known.started[r.Partition.Index], r.Segment)
 		}
@@ -52,8 +53,8 @@ func (a *Admin) segmentStates(ctx context.Context, t *inventory.Topic) (known se
 }
 
 // knownSegments is segmentStates, but fails if this cluster is deleting one of t's segments.
-func (a *Admin) knownSegments(ctx context.Context, t *inventory.Topic) (segmentStates, error) {
-	known, err := a.segmentStates(ctx, t)
+func knownSegments(ctx context.Context, a *ops.Admin, t *inventory.Topic) (segmentStates, error) {
+	known, err := readSegmentStates(ctx, a, t)
 	if err != nil {
 		return known, err
 	}
@@ -68,12 +69,12 @@ func (a *Admin) knownSegments(ctx context.Context, t *inventory.Topic) (segmentS
 	return known, nil
 }
 
-func (a *Admin) readSegmentRecords(ctx context.Context, t *inventory.Topic, partitions int32, visit func(tier.Record)) error {
+func readSegmentRecords(ctx context.Context, a *ops.Admin, t *inventory.Topic, partitions int32, visit func(tier.Record)) error {
 	var covering []int32
 	for _, p := range t.Partitions {
 		covering = append(covering, p.ID().MetadataPartition(partitions))
 	}
-	return a.readRemoteLogMetadata(ctx, covering, func(r tier.Record) {
+	return readRemoteLogMetadata(ctx, a, covering, func(r tier.Record) {
 		if r.Partition.TopicID == t.ID {
 			visit(r)
 		}
@@ -81,11 +82,11 @@ func (a *Admin) readSegmentRecords(ctx context.Context, t *inventory.Topic, part
 }
 
 // readRemoteLogMetadata reads partitions of tier.MetadataTopic up to their current ends.
-func (a *Admin) readRemoteLogMetadata(ctx context.Context, partitions []int32, visit func(tier.Record)) error {
+func readRemoteLogMetadata(ctx context.Context, a *ops.Admin, partitions []int32, visit func(tier.Record)) error {
 	var start, end kadm.ListedOffsets
-	if err := Retry(ctx, func() (err error) {
-		if start, err = a.adm.ListStartOffsets(ctx, tier.MetadataTopic); err == nil {
-			end, err = a.adm.ListEndOffsets(ctx, tier.MetadataTopic)
+	if err := ops.Retry(ctx, func() (err error) {
+		if start, err = a.Kadm().ListStartOffsets(ctx, tier.MetadataTopic); err == nil {
+			end, err = a.Kadm().ListEndOffsets(ctx, tier.MetadataTopic)
 		}
 		return errors.Join(err, start.Error(), end.Error())
 	}); err != nil {
@@ -100,7 +101,7 @@ func (a *Admin) readRemoteLogMetadata(ctx context.Context, partitions []int32, v
 	if len(from) == 0 {
 		return nil
 	}
-	cl, err := kgo.NewClient(append(a.cl.Opts(), kgo.KeepControlRecords(),
+	cl, err := kgo.NewClient(append(a.Client().Opts(), kgo.KeepControlRecords(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{tier.MetadataTopic: from}))...)
 	if err != nil {
 		return err
@@ -125,8 +126,8 @@ func (a *Admin) readRemoteLogMetadata(ctx context.Context, partitions []int32, v
 
 // listSegments records t's segments as finished. A partition's last segment is written last, so a broker
 // that finds it has all the others.
-func (a *Admin) listSegments(ctx context.Context, t *inventory.Topic, patience time.Duration) error {
-	known, err := a.knownSegments(ctx, t)
+func listSegments(ctx context.Context, a *ops.Admin, t *inventory.Topic, patience time.Duration) error {
+	known, err := knownSegments(ctx, a, t)
 	if err != nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func (a *Admin) listSegments(ctx context.Context, t *inventory.Topic, patience t
 		return fmt.Errorf("the brokers have not created %s; tidemark explain shows why", tier.MetadataTopic)
 	}
 	// A repeated record is harmless, and an idempotent producer would take a producer ID.
-	cl, err := kgo.NewClient(append(a.cl.Opts(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
+	cl, err := kgo.NewClient(append(a.Client().Opts(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.MaxProduceRequestsInflightPerBroker(1),
 		kgo.RecordDeliveryTimeout(max(patience, time.Second)))...)
 	if err != nil {

@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/legible"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/inventory"
 )
@@ -49,12 +50,12 @@ func (p *OfflinePartition) AsTopic() *inventory.Topic {
 }
 
 // planInPlace adds a topic's offline partitions to InPlace or Offline, or the topic to Skipped if it has none.
-func (a *Admin) planInPlace(ctx context.Context, plan *RecoveryPlan, t *inventory.Topic) error {
+func planInPlace(ctx context.Context, a *ops.Admin, plan *Plan, t *inventory.Topic) error {
 	detail, err := a.Topic(ctx, t.Name)
 	if err != nil {
 		return err
 	}
-	live, err := a.liveBrokers(ctx)
+	live, err := a.LiveBrokers(ctx)
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (a *Admin) planInPlace(ctx context.Context, plan *RecoveryPlan, t *inventor
 		online = false
 		p := &OfflinePartition{Topic: t.Name, Partition: stored, epoch: model.LeaderEpoch(state.LeaderEpoch),
 			Brokers: slices.DeleteFunc(slices.Clone(state.Replicas), func(id int32) bool { return !slices.Contains(live, id) })}
-		if err := a.checkInPlace(ctx, plan, p); err != nil {
+		if err := checkInPlace(ctx, a, plan, p); err != nil {
 			p.Reason, plan.Offline = err.Error(), append(plan.Offline, p)
 		} else {
 			plan.InPlace = append(plan.InPlace, p)
@@ -79,7 +80,7 @@ func (a *Admin) planInPlace(ctx context.Context, plan *RecoveryPlan, t *inventor
 	return nil
 }
 
-func (a *Admin) checkInPlace(ctx context.Context, plan *RecoveryPlan, p *OfflinePartition) error {
+func checkInPlace(ctx context.Context, a *ops.Admin, plan *Plan, p *OfflinePartition) error {
 	if len(p.Brokers) == 0 {
 		return errors.New("none of its replicas is running; start their brokers, with an empty disk if the old one is lost")
 	}
@@ -90,7 +91,7 @@ func (a *Admin) checkInPlace(ctx context.Context, plan *RecoveryPlan, p *Offline
 				"--topic %[1]s", tier.MetadataTopic)
 		}
 	}
-	known, err := a.segmentStates(ctx, p.AsTopic())
+	known, err := readSegmentStates(ctx, a, p.AsTopic())
 	if err != nil {
 		return err
 	}
@@ -108,7 +109,7 @@ func (a *Admin) checkInPlace(ctx context.Context, plan *RecoveryPlan, p *Offline
 	if p.End == 0 {
 		return errors.New("the bucket has no complete segment of it")
 	}
-	return a.startReplicas(ctx, plan, p, true)
+	return startReplicas(ctx, a, plan, p, true)
 }
 
 // absent returns the finished segments that are not in the bucket, and would extend what it has of p.
@@ -127,11 +128,11 @@ func (known segmentStates) absent(p *inventory.Partition) (ranges []inventory.Ra
 }
 
 // startReplicas has the brokers decide whether their replicas may start from the bucket.
-func (a *Admin) startReplicas(ctx context.Context, plan *RecoveryPlan, p *OfflinePartition, validateOnly bool) error {
+func startReplicas(ctx context.Context, a *ops.Admin, plan *Plan, p *OfflinePartition, validateOnly bool) error {
 	r := tier.Restore{TopicID: p.ID().TopicID, Partition: p.Index, Start: p.Start, End: p.End, LastEpoch: p.LastEpoch,
 		InPlace: &tier.InPlace{LeaderEpoch: p.epoch, AllowLoss: plan.request.AllowLoss, ValidateOnly: validateOnly}}
 	for _, id := range p.Brokers {
-		result, err := a.restoreReplicas(ctx, id, []tier.Restore{r})
+		result, err := restoreReplicas(ctx, a, id, []tier.Restore{r})
 		switch {
 		case err != nil:
 			return err
@@ -144,7 +145,7 @@ func (a *Admin) startReplicas(ctx context.Context, plan *RecoveryPlan, p *Offlin
 	return nil
 }
 
-func (a *Admin) recoverInPlace(ctx context.Context, plan *RecoveryPlan, patience time.Duration, step func(string)) error {
+func recoverInPlace(ctx context.Context, a *ops.Admin, plan *Plan, patience time.Duration, step func(string)) error {
 	if _, err := plan.requireOwnership(ctx); err != nil {
 		return err
 	}
@@ -155,22 +156,22 @@ func (a *Admin) recoverInPlace(ctx context.Context, plan *RecoveryPlan, patience
 	var names []model.TopicPartition
 	for _, p := range plan.InPlace {
 		step(p.name().String() + ": restoring the replicas")
-		if err := a.restoreInPlace(ctx, plan, p, patience); err != nil {
+		if err := restoreInPlace(ctx, a, plan, p, patience); err != nil {
 			return fmt.Errorf("the recovery of %v is incomplete: %w; run the command again to resume", p.name(), err)
 		}
 		names = append(names, p.name())
 	}
 	step("lowering group offsets")
 	plan.Rewound, plan.MaySkip = nil, nil
-	capErr := a.capGroups(ctx, plan, ConsumerType, false)
+	capErr := capGroups(ctx, a, plan, ops.ConsumerType, false)
 	if capErr != nil && !plan.request.AllowLoss {
 		return fmt.Errorf("the recovery is incomplete: %w; run the command again to resume, or add --allow-loss", capErr)
 	}
 	step("electing leaders")
-	if err := persist(ctx, patience, func() error { return a.electRestored(ctx, names) }); err != nil {
+	if err := persist(ctx, patience, func() error { return electRestored(ctx, a, names) }); err != nil {
 		return fmt.Errorf("the recovery is incomplete: %w; run the command again to resume", err)
 	}
-	capErr = errors.Join(capErr, a.capGroups(ctx, plan, ShareType, false))
+	capErr = errors.Join(capErr, capGroups(ctx, a, plan, ops.ShareType, false))
 	if capErr != nil {
 		return fmt.Errorf("the partitions are recovered, but groups beyond their ends may skip new records; "+
 			"lower their offsets with tidemark groups reset-offsets: %w", capErr)
@@ -178,20 +179,20 @@ func (a *Admin) recoverInPlace(ctx context.Context, plan *RecoveryPlan, patience
 	return nil
 }
 
-func (a *Admin) restoreInPlace(ctx context.Context, plan *RecoveryPlan, p *OfflinePartition, patience time.Duration) error {
-	if err := a.startReplicas(ctx, plan, p, true); err != nil { // a disk may have returned since the plan was made
+func restoreInPlace(ctx context.Context, a *ops.Admin, plan *Plan, p *OfflinePartition, patience time.Duration) error {
+	if err := startReplicas(ctx, a, plan, p, true); err != nil { // a disk may have returned since the plan was made
 		return err
 	}
 	if err := p.Close(ctx, plan.request.Bucket, 0, p.epoch-p.LastEpoch, time.Now().UnixMilli()); err != nil {
 		return err
 	}
-	if err := persist(ctx, patience, func() error { return a.listSegments(ctx, p.AsTopic(), patience) }); err != nil {
+	if err := persist(ctx, patience, func() error { return listSegments(ctx, a, p.AsTopic(), patience) }); err != nil {
 		return err
 	}
-	return persist(ctx, patience, func() error { return a.startReplicas(ctx, plan, p, false) })
+	return persist(ctx, patience, func() error { return startReplicas(ctx, a, plan, p, false) })
 }
 
-func (a *Admin) electRestored(ctx context.Context, names []model.TopicPartition) error {
+func electRestored(ctx context.Context, a *ops.Admin, names []model.TopicPartition) error {
 	outcomes, err := a.ElectLeaders(ctx, true, names)
 	if err != nil {
 		return err
@@ -201,6 +202,6 @@ func (a *Admin) electRestored(ctx context.Context, names []model.TopicPartition)
 			return fmt.Errorf("electing a leader of %v: %w", name, err)
 		}
 	}
-	_, err = a.listOffsets(ctx, names, latestTimestamp) // succeeds once the leaders serve clients
+	_, err = a.ListOffsets(ctx, names, ops.LatestTimestamp) // succeeds once the leaders serve clients
 	return err
 }

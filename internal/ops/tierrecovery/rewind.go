@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"tidemark/internal/ops"
 )
 
 // GroupRewind starts a group at the first retained record of each of its partitions, so that it writes lost records again.
@@ -15,11 +17,11 @@ type GroupRewind struct {
 	Group   string `json:"group"`
 	Repeats int64  `json:"repeats"` // offsets that it will process again
 
-	summary GroupSummary
+	summary ops.GroupSummary
 }
 
 // PlanRewinds adds the rewind of the named groups, or of all, to a recovery.
-func (a *Admin) PlanRewinds(ctx context.Context, plan *RecoveryPlan, names []string) error {
+func PlanRewinds(ctx context.Context, a *ops.Admin, plan *Plan, names []string) error {
 	if len(names) == 0 && len(plan.InPlace) == 0 {
 		return errors.New("no partition is recovered in place, so --rewind-groups requires --group")
 	}
@@ -28,7 +30,7 @@ func (a *Admin) PlanRewinds(ctx context.Context, plan *RecoveryPlan, names []str
 		return err
 	}
 	for _, name := range names {
-		if !slices.ContainsFunc(groups, func(g GroupSummary) bool { return g.ID == name }) {
+		if !slices.ContainsFunc(groups, func(g ops.GroupSummary) bool { return g.ID == name }) {
 			return fmt.Errorf("group %q does not exist; tidemark groups list shows the groups", name)
 		}
 	}
@@ -39,7 +41,7 @@ func (a *Admin) PlanRewinds(ctx context.Context, plan *RecoveryPlan, names []str
 		if g.HasMembers() {
 			return fmt.Errorf("cannot rewind group %q, which has members; stop them, or select other groups with --group", g.ID)
 		}
-		_, repeats, err := a.rewindTargets(ctx, plan, g)
+		_, repeats, err := rewindTargets(ctx, a, plan, g)
 		if err != nil {
 			return fmt.Errorf("cannot rewind group %q: %w", g.ID, err)
 		}
@@ -49,12 +51,12 @@ func (a *Admin) PlanRewinds(ctx context.Context, plan *RecoveryPlan, names []str
 }
 
 // rewindTargets returns the log start offsets of a group's partitions, and its distance from them.
-func (a *Admin) rewindTargets(ctx context.Context, plan *RecoveryPlan, g GroupSummary) (starts Offsets, repeats int64, _ error) {
-	positions, err := a.storedPositions(ctx, plan, g)
+func rewindTargets(ctx context.Context, a *ops.Admin, plan *Plan, g ops.GroupSummary) (starts ops.Offsets, repeats int64, _ error) {
+	positions, err := storedPositions(ctx, a, plan, g)
 	if err != nil {
 		return nil, 0, err
 	}
-	starts, online := Offsets{}, maps.Clone(positions)
+	starts, online := ops.Offsets{}, maps.Clone(positions)
 	for _, p := range plan.InPlace {
 		if at, reads := positions[p.name()]; reads {
 			starts[p.name()], positions[p.name()] = int64(p.Start), min(at, int64(p.End))
@@ -62,7 +64,7 @@ func (a *Admin) rewindTargets(ctx context.Context, plan *RecoveryPlan, g GroupSu
 		}
 	}
 	if len(online) > 0 {
-		listed, err := a.listOffsets(ctx, sortedPartitions(online), earliestTimestamp)
+		listed, err := a.ListOffsets(ctx, ops.SortedPartitions(online), ops.EarliestTimestamp)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -74,18 +76,18 @@ func (a *Admin) rewindTargets(ctx context.Context, plan *RecoveryPlan, g GroupSu
 	return starts, repeats, nil
 }
 
-func (a *Admin) storedPositions(ctx context.Context, plan *RecoveryPlan, g GroupSummary) (Offsets, error) {
-	if g.Type == ShareType {
-		positions, err := a.storedSharePositions(ctx, g.ID)
+func storedPositions(ctx context.Context, a *ops.Admin, plan *Plan, g ops.GroupSummary) (ops.Offsets, error) {
+	if g.Type == ops.ShareType {
+		positions, err := a.StoredSharePositions(ctx, g.ID)
 		for _, p := range plan.InPlace {
 			if positions[p.name()].Err != nil { // it cannot be read without a leader
-				positions[p.name()] = SharePosition{Start: int64(p.End)}
+				positions[p.name()] = ops.SharePosition{Start: int64(p.End)}
 			}
 		}
 		return positions.Starts(), cmp.Or(err, positions.Err())
 	}
 	commits, err := a.Committed(ctx, g.ID, false)
-	positions := Offsets{}
+	positions := ops.Offsets{}
 	for tp, c := range commits {
 		positions[tp] = c.Offset
 	}
@@ -93,27 +95,27 @@ func (a *Admin) storedPositions(ctx context.Context, plan *RecoveryPlan, g Group
 }
 
 // rewindGroups follows the election, because a share group's position cannot be changed without a leader.
-func (a *Admin) rewindGroups(ctx context.Context, plan *RecoveryPlan) error {
+func rewindGroups(ctx context.Context, a *ops.Admin, plan *Plan) error {
 	for _, r := range plan.Rewinds {
-		if err := a.rewindGroup(ctx, plan, r.summary); err != nil {
+		if err := rewindGroup(ctx, a, plan, r.summary); err != nil {
 			return fmt.Errorf("group %q is not rewound, and may skip input: %w; run the command again with --group", r.Group, err)
 		}
 	}
 	return nil
 }
 
-func (a *Admin) rewindGroup(ctx context.Context, plan *RecoveryPlan, g GroupSummary) error {
-	starts, _, err := a.rewindTargets(ctx, plan, g)
+func rewindGroup(ctx context.Context, a *ops.Admin, plan *Plan, g ops.GroupSummary) error {
+	starts, _, err := rewindTargets(ctx, a, plan, g)
 	if err != nil || len(starts) == 0 {
 		return err
 	}
-	if g.Type == ShareType {
+	if g.Type == ops.ShareType {
 		_, err = a.SetShareStarts(ctx, g.ID, starts)
 		return err
 	}
-	commits := Commits{}
+	commits := ops.Commits{}
 	for tp, start := range starts {
-		commits[tp] = Commit{Offset: start, LeaderEpoch: -1}
+		commits[tp] = ops.Commit{Offset: start, LeaderEpoch: -1}
 	}
 	_, err = a.CommitOffsets(ctx, g.ID, commits)
 	return err

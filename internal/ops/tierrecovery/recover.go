@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/controller"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/inventory"
 	"tidemark/internal/tier/layout"
@@ -29,15 +30,15 @@ import (
 
 // Recover applies a plan, and updates it with what was recovered. step is called before each step, with its description.
 // patience limits how long one step waits for the cluster.
-func (a *Admin) Recover(ctx context.Context, plan *RecoveryPlan, patience time.Duration, step func(string)) error {
+func Recover(ctx context.Context, a *ops.Admin, plan *Plan, patience time.Duration, step func(string)) error {
 	if plan.Owner != plan.ClusterID && len(plan.Topics) > 0 {
 		step("taking over " + plan.Location)
-		if err := a.takeOver(ctx, plan); err != nil {
+		if err := takeOver(ctx, a, plan); err != nil {
 			return err
 		}
 	}
 	for _, t := range plan.Topics {
-		err := a.recoverOne(ctx, plan, t, patience, func(s string) { step(t.Name + ": " + s) })
+		err := recoverOne(ctx, a, plan, t, patience, func(s string) { step(t.Name + ": " + s) })
 		if _, final := errors.AsType[permanent](err); final {
 			return fmt.Errorf("cannot recover topic %q: %w", t.Name, err)
 		} else if err != nil {
@@ -45,19 +46,19 @@ func (a *Admin) Recover(ctx context.Context, plan *RecoveryPlan, patience time.D
 				"or run tidemark tiered cancel", t.Name, err)
 		}
 	}
-	if err := a.lowerStranded(ctx, plan); err != nil {
+	if err := lowerStranded(ctx, a, plan); err != nil {
 		return err
 	}
 	if len(plan.InPlace) > 0 {
-		if err := a.recoverInPlace(ctx, plan, patience, step); err != nil {
+		if err := recoverInPlace(ctx, a, plan, patience, step); err != nil {
 			return err
 		}
 	}
-	return a.rewindGroups(ctx, plan)
+	return rewindGroups(ctx, a, plan)
 }
 
 // takeOver writes the marker, and plans again until the bucket has stopped changing.
-func (a *Admin) takeOver(ctx context.Context, plan *RecoveryPlan) error {
+func takeOver(ctx context.Context, a *ops.Admin, plan *Plan) error {
 	r := plan.request
 	switch was, err := r.Bucket.Marker(ctx); {
 	case err != nil:
@@ -80,7 +81,7 @@ func (a *Admin) takeOver(ctx context.Context, plan *RecoveryPlan) error {
 			return ctx.Err()
 		case <-time.After(tier.TakeoverPause):
 		}
-		current, err := a.PlanRecovery(ctx, r)
+		current, err := NewPlan(ctx, a, r)
 		if err != nil {
 			return err
 		}
@@ -92,13 +93,13 @@ func (a *Admin) takeOver(ctx context.Context, plan *RecoveryPlan) error {
 	return fmt.Errorf("%s keeps changing; stop the old cluster, and run the command again", r.Bucket)
 }
 
-// CancelRecovery removes a topic whose recovery is incomplete, and keeps its segments.
-func (a *Admin) CancelRecovery(ctx context.Context, topic string, validateOnly bool) error {
-	_, err := a.recoverTopic(ctx, controller.RecoverTopic{Name: topic, Cancel: true, ValidateOnly: validateOnly})
+// Cancel removes a topic whose recovery is incomplete, and keeps its segments.
+func Cancel(ctx context.Context, a *ops.Admin, topic string, validateOnly bool) error {
+	_, err := recoverTopic(ctx, a, controller.RecoverTopic{Name: topic, Cancel: true, ValidateOnly: validateOnly})
 	return err
 }
 
-func (plan *RecoveryPlan) requireOwnership(ctx context.Context) (layout.Marker, error) {
+func (plan *Plan) requireOwnership(ctx context.Context) (layout.Marker, error) {
 	m, err := plan.request.Bucket.Marker(ctx)
 	if err == nil && m.ClusterID != plan.ClusterID {
 		err = fmt.Errorf("cluster %q has taken over %s meanwhile", m.ClusterID, plan.Location)
@@ -106,29 +107,29 @@ func (plan *RecoveryPlan) requireOwnership(ctx context.Context) (layout.Marker, 
 	return m, err
 }
 
-func (a *Admin) recoverOne(ctx context.Context, plan *RecoveryPlan, t *RecoveredTopic, patience time.Duration, step func(string)) error {
+func recoverOne(ctx context.Context, a *ops.Admin, plan *Plan, t *RecoveredTopic, patience time.Duration, step func(string)) error {
 	if _, err := plan.requireOwnership(ctx); err != nil {
 		return err
 	}
 	step("creating the topic")
-	state, err := a.recoverTopic(ctx, t.creation(false))
+	state, err := recoverTopic(ctx, a, t.creation(false))
 	if err != nil || state.Finished {
 		return err
 	}
 	step("aborting open transactions")
-	if err := errors.Join(forEach(len(t.Partitions), func(i int) error {
+	if err := errors.Join(ops.ForEach(len(t.Partitions), func(i int) error {
 		return t.Partitions[i].Close(ctx, plan.request.Bucket, state.OwnProducerIDs, controller.EpochHeadroom, time.Now().UnixMilli())
 	})...); err != nil {
 		return err
 	}
 	step("writing the remote log metadata")
-	if err := persist(ctx, patience, func() error { return a.listSegments(ctx, t.Topic, patience) }); err != nil {
+	if err := persist(ctx, patience, func() error { return listSegments(ctx, a, t.Topic, patience) }); err != nil {
 		return err
 	}
 	step("restoring the replicas")
 	var restored []controller.RestoredPartition
 	return persist(ctx, patience, func() (err error) {
-		if restored, err = a.restoreTopic(ctx, t.Topic); err != nil {
+		if restored, err = restoreTopic(ctx, a, t.Topic); err != nil {
 			return err
 		}
 		marker, err := plan.requireOwnership(ctx)
@@ -137,7 +138,7 @@ func (a *Admin) recoverOne(ctx context.Context, plan *RecoveryPlan, t *Recovered
 		}
 		step("raising the leader epochs")
 		finish := controller.RecoverTopic{Name: t.Name, TopicID: t.ID, Restored: restored, Takeovers: marker.Takeovers}
-		if state, err = a.recoverTopic(ctx, finish); err != nil {
+		if state, err = recoverTopic(ctx, a, finish); err != nil {
 			return err
 		}
 		if !state.Finished {
@@ -169,7 +170,7 @@ func persist(ctx context.Context, patience time.Duration, try func() error) erro
 }
 
 // restoreTopic starts every ISR member at its partition's end. The others catch up later, like any new replica.
-func (a *Admin) restoreTopic(ctx context.Context, t *inventory.Topic) ([]controller.RestoredPartition, error) {
+func restoreTopic(ctx context.Context, a *ops.Admin, t *inventory.Topic) ([]controller.RestoredPartition, error) {
 	detail, err := a.Topic(ctx, t.Name)
 	if err != nil {
 		return nil, errors.New(err.Error()) // this broker may not have the topic yet
@@ -195,9 +196,9 @@ func (a *Admin) restoreTopic(ctx context.Context, t *inventory.Topic) ([]control
 				LastEpoch: p.LastEpoch})
 		}
 	}
-	return restored, errors.Join(forEach(len(brokers), func(i int) error {
+	return restored, errors.Join(ops.ForEach(len(brokers), func(i int) error {
 		for part := range slices.Chunk(work[brokers[i]], tier.MaxRestores) {
-			result, err := a.restoreReplicas(ctx, brokers[i], part)
+			result, err := restoreReplicas(ctx, a, brokers[i], part)
 			if err != nil {
 				return err
 			}

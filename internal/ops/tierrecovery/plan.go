@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"context"
@@ -14,22 +14,23 @@ import (
 	"tidemark/internal/acl"
 	"tidemark/internal/controller"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/inventory"
 	"tidemark/internal/tier/layout"
 	"tidemark/internal/wire"
 )
 
-// TieredSelection names topics in a bucket as NAME or NAME:ID. An empty one selects all.
-type TieredSelection []string
+// Topics names topics in a bucket as NAME or NAME:ID. An empty one selects all.
+type Topics []string
 
 // Includes reports whether the selection names a topic.
-func (s TieredSelection) Includes(name string, id model.TopicID) bool {
+func (s Topics) Includes(name string, id model.TopicID) bool {
 	return len(s) == 0 || slices.Contains(s, name) || slices.Contains(s, name+":"+id.String())
 }
 
 // ScanBucket lists the selected topics. A name that the bucket lacks is an error.
-func ScanBucket(ctx context.Context, b layout.Bucket, s TieredSelection) (*inventory.Inventory, error) {
+func ScanBucket(ctx context.Context, b layout.Bucket, s Topics) (*inventory.Inventory, error) {
 	inv, err := inventory.Scan(ctx, b, s.Includes)
 	if err != nil {
 		return nil, err
@@ -42,20 +43,20 @@ func ScanBucket(ctx context.Context, b layout.Bucket, s TieredSelection) (*inven
 	return inv, nil
 }
 
-// TieredRecovery describes the recovery of topics from the bucket of a cluster that is gone, or of offline
+// Options describes the recovery of topics from the bucket of a cluster that is gone, or of offline
 // partitions from the cluster's own bucket.
-type TieredRecovery struct {
+type Options struct {
 	Bucket            layout.Bucket
 	Endpoint          string // of an S3-compatible store
-	Topics            TieredSelection
+	Topics            Topics
 	Partitions        int32 // 0 for as many as the bucket shows
 	ReplicationFactor int16 // -1 for three, or one on each broker of a smaller cluster
 	Configs           map[string]string
 	AllowLoss         bool // recover partitions that are not intact
 }
 
-// RecoveryPlan is a validated TieredRecovery.
-type RecoveryPlan struct {
+// Plan is the result of validating Options.
+type Plan struct {
 	Location  string            `json:"location"`
 	Owner     string            `json:"owner"` // before the recovery
 	ClusterID string            `json:"clusterId"`
@@ -74,11 +75,11 @@ type RecoveryPlan struct {
 	// Removed names the uploaded offsets that the bucket lacks, of topics that the cluster does not serve yet.
 	Removed []string `json:"removed,omitempty"`
 
-	request  TieredRecovery
-	stranded map[string]Offsets // see findStranded
+	request  Options
+	stranded map[string]ops.Offsets // see findStranded
 }
 
-// RecoveredTopic is one topic of a RecoveryPlan.
+// RecoveredTopic is one topic of a Plan.
 type RecoveredTopic struct {
 	*inventory.Topic
 	PartitionCount    int32             `json:"partitionCount"`
@@ -87,8 +88,8 @@ type RecoveredTopic struct {
 	Resumed           bool              `json:"resumed"`
 }
 
-// PlanRecovery validates a recovery without changing the bucket or the cluster.
-func (a *Admin) PlanRecovery(ctx context.Context, r TieredRecovery) (*RecoveryPlan, error) {
+// NewPlan validates a recovery without changing the bucket or the cluster.
+func NewPlan(ctx context.Context, a *ops.Admin, r Options) (*Plan, error) {
 	extents, err := inventory.ReadExtents(ctx, r.Bucket, r.Topics.Includes)
 	if err != nil {
 		return nil, err
@@ -97,16 +98,16 @@ func (a *Admin) PlanRecovery(ctx context.Context, r TieredRecovery) (*RecoveryPl
 	if err != nil {
 		return nil, err
 	}
-	plan := &RecoveryPlan{Location: inv.Location, Owner: inv.Owner, Topics: []*RecoveredTopic{}, Skipped: []string{}, request: r}
+	plan := &Plan{Location: inv.Location, Owner: inv.Owner, Topics: []*RecoveredTopic{}, Skipped: []string{}, request: r}
 	if plan.ClusterID, err = a.ClusterID(ctx); err != nil {
 		return nil, err
 	}
-	brokers, err := a.liveBrokers(ctx)
+	brokers, err := a.LiveBrokers(ctx)
 	if err == nil {
-		err = a.requireStore(ctx, brokers, strings.TrimSpace(inv.Location+" "+strings.TrimRight(r.Endpoint, "/")))
+		err = requireStore(ctx, a, brokers, strings.TrimSpace(inv.Location+" "+strings.TrimRight(r.Endpoint, "/")))
 	}
 	if err == nil && plan.Owner != "" && plan.Owner != plan.ClusterID {
-		err = a.rejectFormerOwner(ctx, plan)
+		err = rejectFormerOwner(ctx, a, plan)
 	}
 	if err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func (a *Admin) PlanRecovery(ctx context.Context, r TieredRecovery) (*RecoveryPl
 		return nil, err
 	}
 	for _, t := range inv.Topics {
-		if err := a.planTopicRecovery(ctx, plan, t); err != nil {
+		if err := planTopicRecovery(ctx, a, plan, t); err != nil {
 			return nil, fmt.Errorf("cannot recover topic %q: %w", t.Name, err)
 		}
 	}
@@ -126,17 +127,17 @@ func (a *Admin) PlanRecovery(ctx context.Context, r TieredRecovery) (*RecoveryPl
 		return nil, err
 	}
 	if len(plan.Skipped) > 0 {
-		a.findStranded(ctx, plan)
+		findStranded(ctx, a, plan)
 	}
 	if len(plan.InPlace) > 0 {
-		_ = a.capGroups(ctx, plan, ConsumerType, true) // only names the groups; Recover reports a failure
+		_ = capGroups(ctx, a, plan, ops.ConsumerType, true) // only names the groups; Recover reports a failure
 	}
 	return plan, nil
 }
 
 // nameRemoved sets Removed. That stops no recovery, because an older release may have deleted those segments for a good
 // reason. For a topic that the cluster serves, its metadata decides instead.
-func (plan *RecoveryPlan) nameRemoved(ctx context.Context, extents inventory.Extents, inv *inventory.Inventory) error {
+func (plan *Plan) nameRemoved(ctx context.Context, extents inventory.Extents, inv *inventory.Inventory) error {
 	served := map[model.TopicID]bool{}
 	for _, t := range inv.Topics {
 		served[t.ID] = true
@@ -153,7 +154,7 @@ func (plan *RecoveryPlan) nameRemoved(ctx context.Context, extents inventory.Ext
 	return err
 }
 
-func scanForRecovery(ctx context.Context, b layout.Bucket, topics TieredSelection) (*inventory.Inventory, error) {
+func scanForRecovery(ctx context.Context, b layout.Bucket, topics Topics) (*inventory.Inventory, error) {
 	inv, err := ScanBucket(ctx, b, topics)
 	if err == nil && len(inv.Topics) == 0 {
 		return nil, fmt.Errorf("%s has no segments; check the bucket and the prefix", b)
@@ -172,7 +173,7 @@ func requireUniqueNames(inv *inventory.Inventory) error {
 }
 
 // checkPartitions rejects defects that the operator has not accepted. AllowLoss cannot choose between two histories in one epoch.
-func (r TieredRecovery) checkPartitions(ctx context.Context, partitions []*inventory.Partition) error {
+func (r Options) checkPartitions(ctx context.Context, partitions []*inventory.Partition) error {
 	if err := inventory.CompareOverlaps(ctx, r.Bucket, partitions); err != nil {
 		return err
 	}
@@ -199,16 +200,16 @@ func (r TieredRecovery) checkPartitions(ctx context.Context, partitions []*inven
 	return nil
 }
 
-func (a *Admin) planTopicRecovery(ctx context.Context, plan *RecoveryPlan, found *inventory.Topic) error {
+func planTopicRecovery(ctx context.Context, a *ops.Admin, plan *Plan, found *inventory.Topic) error {
 	r, needed := plan.request, found.Partitions[len(found.Partitions)-1].Index+1
 	t := &RecoveredTopic{Topic: found, PartitionCount: max(needed, r.Partitions), ReplicationFactor: r.ReplicationFactor,
 		Configs: recoveredConfigs(r.Configs)}
-	state, err := a.recoverTopic(ctx, t.creation(true))
+	state, err := recoverTopic(ctx, a, t.creation(true))
 	switch {
 	case err != nil:
 		return err
 	case state.Finished:
-		return a.planInPlace(ctx, plan, found)
+		return planInPlace(ctx, a, plan, found)
 	case r.Partitions > 0 && r.Partitions < needed || state.Partitions < needed:
 		return fmt.Errorf("the bucket has segments of partition %d, so the topic needs at least %d partitions", needed-1, needed)
 	}
@@ -219,7 +220,7 @@ func (a *Admin) planTopicRecovery(ctx context.Context, plan *RecoveryPlan, found
 		t.Configs = nil
 	}
 	plan.Topics = append(plan.Topics, t)
-	_, err = a.knownSegments(ctx, found)
+	_, err = knownSegments(ctx, a, found)
 	return err
 }
 
@@ -262,12 +263,12 @@ func (t *RecoveredTopic) creation(validateOnly bool) controller.RecoverTopic {
 
 // rejectFormerOwner fails if this cluster serves any topic of a bucket that another one owns. Taking the bucket back
 // would apply this cluster's retention to the other's only copy.
-func (a *Admin) rejectFormerOwner(ctx context.Context, plan *RecoveryPlan) error {
+func rejectFormerOwner(ctx context.Context, a *ops.Admin, plan *Plan) error {
 	listed, err := plan.request.Bucket.List(ctx, "")
 	if err != nil {
 		return err
 	}
-	topics, err := a.adm.ListTopics(ctx)
+	topics, err := a.Kadm().ListTopics(ctx)
 	if err != nil {
 		return err
 	}
@@ -277,19 +278,19 @@ func (a *Admin) rejectFormerOwner(ctx context.Context, plan *RecoveryPlan) error
 			continue
 		}
 		delete(topics, name)
-		if state, err := a.recoverTopic(ctx, controller.RecoverTopic{Name: name, TopicID: id, ValidateOnly: true}); err != nil {
+		if state, err := recoverTopic(ctx, a, controller.RecoverTopic{Name: name, TopicID: id, ValidateOnly: true}); err != nil {
 			return err
 		} else if state.Finished {
 			return fmt.Errorf("cluster %s has taken over %s from this cluster, which still has topic %q; nothing was changed. "+
 				"Stop this cluster, or recover into a new one", plan.Owner, plan.Location, name)
 		}
 	}
-	return a.rejectPendingDeletions(ctx, plan)
+	return rejectPendingDeletions(ctx, a, plan)
 }
 
 // rejectPendingDeletions covers the topics that are not selected. Only the marker keeps a former owner from deleting
 // the segments of topics that were deleted there.
-func (a *Admin) rejectPendingDeletions(ctx context.Context, plan *RecoveryPlan) error {
+func rejectPendingDeletions(ctx context.Context, a *ops.Admin, plan *Plan) error {
 	if len(plan.request.Topics) == 0 {
 		return nil
 	}
@@ -298,7 +299,7 @@ func (a *Admin) rejectPendingDeletions(ctx context.Context, plan *RecoveryPlan) 
 		return err
 	}
 	for _, t := range inv.Topics {
-		if _, err := a.knownSegments(ctx, t); err != nil {
+		if _, err := knownSegments(ctx, a, t); err != nil {
 			return fmt.Errorf("cannot take %s from cluster %s because of topic %q: %w", plan.Location, plan.Owner, t.Name, err)
 		}
 	}
@@ -306,9 +307,9 @@ func (a *Admin) rejectPendingDeletions(ctx context.Context, plan *RecoveryPlan) 
 }
 
 // requireStore keeps a mistyped location from taking the bucket of a running cluster.
-func (a *Admin) requireStore(ctx context.Context, brokers []int32, location string) error {
+func requireStore(ctx context.Context, a *ops.Admin, brokers []int32, location string) error {
 	for _, id := range brokers {
-		switch result, err := a.restoreReplicas(ctx, id, nil); {
+		switch result, err := restoreReplicas(ctx, a, id, nil); {
 		case err != nil:
 			return err
 		case result.Store == "":
@@ -322,42 +323,30 @@ func (a *Admin) requireStore(ctx context.Context, brokers []int32, location stri
 	return nil
 }
 
-var errRecoveryUnsupported = errors.New("it runs Apache Kafka or an older Tidemark release, which cannot recover topics")
-
-func decodeTag(tags *kmsg.Tags, wanted uint32, into any) error {
-	err := errRecoveryUnsupported
-	tags.Each(func(tag uint32, field []byte) {
-		if tag == wanted {
-			err = json.Unmarshal(field, into)
-		}
-	})
-	return err
-}
-
-func (a *Admin) recoverTopic(ctx context.Context, r controller.RecoverTopic) (state controller.RecoverTopicResponse, err error) {
+func recoverTopic(ctx context.Context, a *ops.Admin, r controller.RecoverTopic) (state controller.RecoverTopicResponse, err error) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	field, _ := json.Marshal(r) // strings and numbers only
 	req.UnknownTags.Set(wire.TagRecoverTopic, field)
-	resp, err := req.RequestWith(ctx, a.to)
+	resp, err := req.RequestWith(ctx, a.Requestor())
 	if err != nil {
 		return state, err
 	}
-	if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return state, requires(onCluster(err, acl.Alter), acl.Create, acl.Topic, r.Name)
+	if err := ops.ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return state, ops.Requires(ops.OnCluster(err, acl.Alter), acl.Create, acl.Topic, r.Name)
 	}
-	if err := decodeTag(&resp.UnknownTags, wire.TagRecoverTopic, &state); err != nil {
+	if err := ops.DecodeTag(&resp.UnknownTags, wire.TagRecoverTopic, &state); err != nil {
 		return state, fmt.Errorf("the active controller: %w", err)
 	}
 	return state, nil
 }
 
-func (a *Admin) restoreReplicas(ctx context.Context, broker int32, all []tier.Restore) (result tier.RestoreResult, err error) {
+func restoreReplicas(ctx context.Context, a *ops.Admin, broker int32, all []tier.Restore) (result tier.RestoreResult, err error) {
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 	field, _ := json.Marshal(all) // strings and numbers only
 	req.UnknownTags.Set(wire.TagRestoreReplicas, field)
-	resp, err := req.RequestWith(ctx, a.node(broker))
+	resp, err := req.RequestWith(ctx, a.Node(broker))
 	if err == nil {
-		if err = decodeTag(&resp.UnknownTags, wire.TagRestoreReplicas, &result); errors.Is(err, errRecoveryUnsupported) {
+		if err = ops.DecodeTag(&resp.UnknownTags, wire.TagRestoreReplicas, &result); errors.Is(err, ops.ErrRecoveryUnsupported) {
 			err = fmt.Errorf("the principal lacks ALTER on the cluster, or %w", err) // a denial has no error code of its own
 		}
 	}

@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"strings"
@@ -35,7 +35,7 @@ func TestTwoHistoriesAreReportedBeforeAGap(t *testing.T) {
 		t.Fatal(err)
 	}
 	for count, want := range map[int]string{1: "partition 0 has no segment", 2: "partition 1 has two histories"} {
-		err := TieredRecovery{Bucket: b}.checkPartitions(t.Context(), inv.Topics[0].Partitions[:count])
+		err := Options{Bucket: b}.checkPartitions(t.Context(), inv.Topics[0].Partitions[:count])
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

@@ -1,4 +1,4 @@
-package ops
+package loadtest
 
 import (
 	"math/rand/v2"
@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// PerfResult is the outcome of a load test.
-type PerfResult struct {
+// Result is the outcome of a load test.
+type Result struct {
 	Records    int64        `json:"records"` // acknowledged or consumed
 	Failed     int64        `json:"failed"`  // sent but not acknowledged
 	Bytes      int64        `json:"bytes"`   // of keys and values, uncompressed
@@ -65,10 +65,10 @@ func (m *Meter) observe(d time.Duration) {
 	}
 }
 
-func (m *Meter) result(kind string, elapsed time.Duration) PerfResult {
+func (m *Meter) result(kind string, elapsed time.Duration) Result {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r := PerfResult{Records: m.records.Load(), Bytes: m.bytes.Load(), Seconds: elapsed.Seconds()}
+	r := Result{Records: m.records.Load(), Bytes: m.bytes.Load(), Seconds: elapsed.Seconds()}
 	if elapsed > 0 {
 		r.RecordRate, r.ByteRate = float64(r.Records)/r.Seconds, float64(r.Bytes)/r.Seconds
 	}

@@ -1,4 +1,4 @@
-package ops
+package migration
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/legible"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 )
 
 // BrokerSupport is what Tidemark does with broker settings.
@@ -26,7 +27,7 @@ var pluginBlockers = map[string]string{
 	"iceberg.":            "Tidemark cannot read segments in the Iceberg format",
 }
 
-func (c *MigrationCheck) checkTiering(brokers map[model.BrokerID]map[string]Config, support BrokerSupport) {
+func (c *Readiness) checkTiering(brokers map[model.BrokerID]map[string]ops.Config, support BrokerSupport) {
 	blocking := map[string][]model.BrokerID{}
 	var enabled, disabled []model.BrokerID
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {

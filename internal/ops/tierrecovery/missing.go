@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/layout"
 )
@@ -14,14 +15,14 @@ import (
 // MissingSegment is a segment that the cluster's metadata lists and the store lacks. No other segment holds offset Start.
 type MissingSegment struct {
 	Topic string `json:"topic"`
-	LostOffsets
+	ops.LostOffsets
 	Segment string `json:"segment"` // the key of its objects, without a suffix
 }
 
 // MissingSegments compares a bucket with the remote log metadata, as the brokers' audit does.
 // It requires READ on tier.MetadataTopic, and covers the topics that the principal may describe.
-func (a *Admin) MissingSegments(ctx context.Context, b layout.Bucket, selected TieredSelection) (all []MissingSegment, _ error) {
-	topics, err := a.adm.ListTopicsWithInternal(ctx)
+func MissingSegments(ctx context.Context, a *ops.Admin, b layout.Bucket, selected Topics) (all []MissingSegment, _ error) {
+	topics, err := a.Kadm().ListTopicsWithInternal(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +30,7 @@ func (a *Admin) MissingSegments(ctx context.Context, b layout.Bucket, selected T
 	if shards == 0 {
 		return nil, fmt.Errorf("the cluster has no topic %s, or the principal lacks READ on it", tier.MetadataTopic)
 	}
-	before, err := a.segmentCatalog(ctx, shards)
+	before, err := segmentCatalog(ctx, a, shards)
 	if err != nil {
 		return nil, err
 	}
@@ -54,20 +55,20 @@ func (a *Admin) MissingSegments(ctx context.Context, b layout.Bucket, selected T
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	after, err := a.segmentCatalog(ctx, shards) // some may have expired during the listing
+	after, err := segmentCatalog(ctx, a, shards) // some may have expired during the listing
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range after.Partitions() {
 		for _, lost := range after[p].Lost(missing, 0) {
-			offsets := LostOffsets{p.Index, int64(lost.From), int64(lost.To)}
+			offsets := ops.LostOffsets{p.Index, int64(lost.From), int64(lost.To)}
 			all = append(all, MissingSegment{p.Topic, offsets, string(b.Name(p, lost.Segment))})
 		}
 	}
 	return all, nil
 }
 
-func (a *Admin) segmentCatalog(ctx context.Context, partitions int32) (tier.Catalog, error) {
+func segmentCatalog(ctx context.Context, a *ops.Admin, partitions int32) (tier.Catalog, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	var all []int32
@@ -75,7 +76,7 @@ func (a *Admin) segmentCatalog(ctx context.Context, partitions int32) (tier.Cata
 		all = append(all, i)
 	}
 	catalog := tier.Catalog{}
-	if err := a.readRemoteLogMetadata(ctx, all, func(r tier.Record) { catalog.Apply(r) }); err != nil {
+	if err := readRemoteLogMetadata(ctx, a, all, func(r tier.Record) { catalog.Apply(r) }); err != nil {
 		return nil, fmt.Errorf("read %s: %w", tier.MetadataTopic, err)
 	}
 	return catalog, nil

@@ -1,4 +1,4 @@
-package ops
+package browse
 
 import (
 	"context"
@@ -9,12 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/ops"
 )
 
 // RecordCopy copies the committed records of some ranges to another topic, in order within each range.
 type RecordCopy struct {
 	Topic, Target    string
-	Ranges           []OffsetRange // end at or below the last stable offset
+	Ranges           []ops.OffsetRange // end at or below the last stable offset
 	TargetPartitions int
 	// Repartition chooses the target partition by the key, instead of keeping the number.
 	Repartition   bool
@@ -25,18 +26,20 @@ type RecordCopy struct {
 
 // CopyRecords holds one Fetch response at a time. producer must partition manually. Without an error,
 // remaining is exactly what was not copied.
-func (a *Admin) CopyRecords(ctx context.Context, c RecordCopy, producer *kgo.Client) (copied int, remaining []OffsetRange, err error) {
+func CopyRecords(ctx context.Context, a *ops.Admin, c RecordCopy, producer *kgo.Client,
+) (copied int, remaining []ops.OffsetRange, err error) {
 	t, err := a.Topic(ctx, c.Topic)
-	remaining = slices.DeleteFunc(slices.Clone(c.Ranges), func(r OffsetRange) bool { return r.From >= r.To })
+	remaining = slices.DeleteFunc(slices.Clone(c.Ranges), func(r ops.OffsetRange) bool { return r.From >= r.To })
 	byKey := kgo.StickyKeyPartitioner(nil).ForTopic(c.Target)
 	for end := time.Now().Add(c.Budget); err == nil && len(remaining) > 0 && time.Now().Before(end); {
 		left := &remaining[0]
-		records, next, err := a.fetchAt(ctx, t, left.Partition, left.From, true)
+		records, next, err := a.FetchAt(ctx, t, left.Partition, left.From, true)
 		if err == nil && next <= left.From {
 			err = fmt.Errorf("the leader has no stable records at offset %d", left.From)
 		}
 		if err != nil {
-			return copied, remaining, requires(fmt.Errorf("reading %s-%d: %w", c.Topic, left.Partition, err), acl.Read, acl.Topic, c.Topic)
+			return copied, remaining, ops.Requires(fmt.Errorf("reading %s-%d: %w", c.Topic, left.Partition, err),
+				acl.Read, acl.Topic, c.Topic)
 		}
 		var copies []*kgo.Record
 		for _, r := range records {
@@ -60,7 +63,7 @@ func (a *Admin) CopyRecords(ctx context.Context, c RecordCopy, producer *kgo.Cli
 			}
 		}
 		if err := results.FirstErr(); err != nil {
-			return copied, remaining, requires(fmt.Errorf("writing to %s: %w", c.Target, err), acl.Write, acl.Topic, c.Target)
+			return copied, remaining, ops.Requires(fmt.Errorf("writing to %s: %w", c.Target, err), acl.Write, acl.Topic, c.Target)
 		}
 		if left.From = next; left.From >= left.To {
 			remaining = remaining[1:]
@@ -70,9 +73,9 @@ func (a *Admin) CopyRecords(ctx context.Context, c RecordCopy, producer *kgo.Cli
 }
 
 // OldestTimestamp returns the earliest timestamp among the first records of the ranges, or zero if it finds none.
-func (a *Admin) OldestTimestamp(ctx context.Context, topic string, ranges []OffsetRange) (oldest time.Time) {
-	page, _ := a.SearchRecords(ctx, RecordSearch{Topic: topic, Ranges: ranges, ReadCommitted: true, Limit: 1, Budget: time.Second,
-		Keep: func(BrowsedRecord) any { return nil }})
+func OldestTimestamp(ctx context.Context, a *ops.Admin, topic string, ranges []ops.OffsetRange) (oldest time.Time) {
+	page, _ := SearchRecords(ctx, a, RecordSearch{Topic: topic, Ranges: ranges, ReadCommitted: true, Limit: 1, Budget: time.Second,
+		Keep: func(Record) any { return nil }})
 	if len(page.Matches) > 0 && page.Matches[0].timestamp.UnixMilli() >= 0 {
 		oldest = page.Matches[0].timestamp
 	}

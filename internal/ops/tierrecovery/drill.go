@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"tidemark/internal/tier/layout"
 )
 
-// DrillRecovery runs the steps of a recovery that depend on the bucket, and reads every segment. It writes nothing.
-func DrillRecovery(ctx context.Context, b layout.Bucket, topics TieredSelection) (*inventory.Inventory, error) {
+// Drill runs the steps of a recovery that depend on the bucket, and reads every segment. It writes nothing.
+func Drill(ctx context.Context, b layout.Bucket, topics Topics) (*inventory.Inventory, error) {
 	const downloads = 16
 	inv, err := scanForRecovery(ctx, b, topics)
 	if err != nil {

@@ -1,4 +1,4 @@
-package ops
+package migration
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 )
 
 func TestMigrationCheckOfTieredStorage(t *testing.T) {
@@ -19,16 +20,16 @@ func TestMigrationCheckOfTieredStorage(t *testing.T) {
 		aiven + " remote.log.storage.manager.impl.prefix=own. own.iceberg.namespace":     "Iceberg",
 		"remote.log.storage.manager.class.name=x remote.log.storage.system.enable=false": "",
 	} {
-		configs := map[string]Config{}
+		configs := map[string]ops.Config{}
 		const common = "remote.log.storage.system.enable=true remote.log.storage.manager.impl.prefix=rsm.config. "
 		for s := range strings.FieldsSeq(common + settings) {
 			name, value, shown := strings.Cut(s, "=")
-			if configs[name] = (Config{Name: name}); shown {
-				configs[name] = Config{Name: name, Value: &value}
+			if configs[name] = (ops.Config{Name: name}); shown {
+				configs[name] = ops.Config{Name: name, Value: &value}
 			}
 		}
-		var c MigrationCheck
-		c.checkTiering(map[model.BrokerID]map[string]Config{1: configs}, BrokerSupport{Tiering: config.UnsupportedTiering})
+		var c Readiness
+		c.checkTiering(map[model.BrokerID]map[string]ops.Config{1: configs}, BrokerSupport{Tiering: config.UnsupportedTiering})
 		if got := strings.Join(c.Blockers, "\n"); !strings.Contains(got, blocker) || (got == "") != (blocker == "") {
 			t.Errorf("%s: blockers %q, want %q", settings, got, blocker)
 		}

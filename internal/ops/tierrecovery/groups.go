@@ -1,4 +1,4 @@
-package ops
+package tierrecovery
 
 import (
 	"context"
@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"tidemark/internal/legible"
+	"tidemark/internal/ops"
 )
 
 // capGroups lowers the offsets of consumer groups or share groups beyond the recovered ends, and notes the groups in the plan.
-func (a *Admin) capGroups(ctx context.Context, plan *RecoveryPlan, kind string, dryRun bool) error {
-	ends := Offsets{}
+func capGroups(ctx context.Context, a *ops.Admin, plan *Plan, kind string, dryRun bool) error {
+	ends := ops.Offsets{}
 	for _, p := range plan.InPlace {
 		ends[p.name()] = int64(p.End)
 	}
@@ -22,8 +23,8 @@ func (a *Admin) capGroups(ctx context.Context, plan *RecoveryPlan, kind string, 
 	for _, g := range groups {
 		plan.Groups = append(plan.Groups, g.ID)
 	}
-	groups = slices.DeleteFunc(groups, func(g GroupSummary) bool { return (g.Type == ShareType) != (kind == ShareType) })
-	capped, active, err := a.capListed(ctx, groups, ends, dryRun)
+	groups = slices.DeleteFunc(groups, func(g ops.GroupSummary) bool { return (g.Type == ops.ShareType) != (kind == ops.ShareType) })
+	capped, active, err := a.CapListed(ctx, groups, ends, dryRun)
 	plan.Rewound, plan.MaySkip = append(plan.Rewound, capped...), append(plan.MaySkip, active...)
 	if err == nil && len(active) > 0 {
 		return fmt.Errorf("group %s is beyond the recovered end and has members; stop them", legible.Line(active[0]))
@@ -33,20 +34,20 @@ func (a *Admin) capGroups(ctx context.Context, plan *RecoveryPlan, kind string, 
 
 // findStranded notes the share groups beyond the log end of an online topic. A recovery in place leaves them there
 // if it is interrupted after its election. Groups that cannot be read are left out.
-func (a *Admin) findStranded(ctx context.Context, plan *RecoveryPlan) {
+func findStranded(ctx context.Context, a *ops.Admin, plan *Plan) {
 	groups, _ := a.GroupListing(ctx)
-	plan.stranded = map[string]Offsets{}
+	plan.stranded = map[string]ops.Offsets{}
 	for _, g := range groups {
-		if g.Type != ShareType {
+		if g.Type != ops.ShareType {
 			continue
 		}
-		positions, _ := a.storedSharePositions(ctx, g.ID)
+		positions, _ := a.StoredSharePositions(ctx, g.ID)
 		starts := positions.Starts()
 		if len(starts) == 0 {
 			continue
 		}
-		ends, _ := a.listOffsets(ctx, sortedPartitions(starts), latestTimestamp) // after the starts, so never behind them
-		lowered := Offsets{}
+		ends, _ := a.ListOffsets(ctx, ops.SortedPartitions(starts), ops.LatestTimestamp) // after the starts, so never behind them
+		lowered := ops.Offsets{}
 		for tp, end := range ends {
 			if end >= 0 && starts[tp] > end && slices.Contains(plan.Skipped, tp.Topic) {
 				lowered[tp] = end
@@ -58,7 +59,7 @@ func (a *Admin) findStranded(ctx context.Context, plan *RecoveryPlan) {
 	}
 }
 
-func (a *Admin) lowerStranded(ctx context.Context, plan *RecoveryPlan) error {
+func lowerStranded(ctx context.Context, a *ops.Admin, plan *Plan) error {
 	for id, starts := range plan.stranded {
 		if _, err := a.SetShareStarts(ctx, id, starts); err != nil {
 			return fmt.Errorf("share group %s is beyond the log end, and would skip new records; stop its members, and run "+

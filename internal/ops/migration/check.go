@@ -1,4 +1,4 @@
-package ops
+package migration
 
 import (
 	"context"
@@ -15,41 +15,42 @@ import (
 	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 )
 
-// MigrationCheck is what stands between a cluster and Tidemark.
-type MigrationCheck struct {
-	*Migration
+// Readiness is what stands between a cluster and Tidemark.
+type Readiness struct {
+	*Status
 	Blockers    []string `json:"blockers"`
 	Differences []string `json:"differences"`
 }
 
-// CheckMigration inspects features, groups, broker configs and partitions.
-func (a *Admin) CheckMigration(ctx context.Context, support BrokerSupport) (*MigrationCheck, error) {
-	if c, err := a.checkZooKeeperBrokers(ctx); c != nil || err != nil {
+// Check inspects features, groups, broker configs and partitions.
+func Check(ctx context.Context, a *ops.Admin, support BrokerSupport) (*Readiness, error) {
+	if c, err := checkZooKeeperBrokers(ctx, a); c != nil || err != nil {
 		return c, err
 	}
-	m, err := a.Migration(ctx)
+	m, err := Describe(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	c := &MigrationCheck{Migration: m, Blockers: []string{}, Differences: []string{}}
+	c := &Readiness{Status: m, Blockers: []string{}, Differences: []string{}}
 	if m.hidden != nil {
 		c.Blockers = append(c.Blockers, m.hidden.Error())
 	}
 	c.checkFeatures()
-	if err := a.checkGroupTypes(ctx, m); err != nil {
+	if err := checkGroupTypes(ctx, a, m); err != nil {
 		c.Blockers = append(c.Blockers, err.Error())
 	}
-	configs := map[model.BrokerID]map[string]Config{}
+	configs := map[model.BrokerID]map[string]ops.Config{}
 	for _, id := range m.liveBrokerIDs() {
-		if configs[id], err = a.Configs(ctx, BrokerConfigs(int32(id))); err != nil {
+		if configs[id], err = a.Configs(ctx, ops.BrokerConfigs(int32(id))); err != nil {
 			return nil, err
 		}
 	}
 	c.checkConfigs(configs, support.Ignored)
 	c.checkTiering(configs, support)
-	a.checkZooKeeperControllers(ctx, c, configs)
+	checkZooKeeperControllers(ctx, a, c, configs)
 	moves, err := a.DirMoves(ctx)
 	if err != nil {
 		return nil, err
@@ -57,12 +58,12 @@ func (a *Admin) CheckMigration(ctx context.Context, support BrokerSupport) (*Mig
 	if len(moves) > 0 {
 		c.Blockers = append(c.Blockers, fmt.Sprintf("%d replicas are moving between log directories; wait until they finish", len(moves)))
 	}
-	minISR, err := a.minISRs(ctx, m.image)
+	minISR, err := a.MinISRs(ctx, m.image)
 	c.checkPartitions(minISR)
 	return c, err
 }
 
-func (c *MigrationCheck) checkFeatures() {
+func (c *Readiness) checkFeatures() {
 	supported := controller.SupportedFeatures()
 	if c.features[metadata.MetadataVersionFeature].Level == 0 {
 		c.Blockers = append(c.Blockers, "the cluster has no metadata.version; only KRaft clusters can migrate")
@@ -82,7 +83,7 @@ func (c *MigrationCheck) checkFeatures() {
 }
 
 // blockingConfig returns why Tidemark cannot replace a broker with an explicitly set config, or "".
-func blockingConfig(c Config) string {
+func blockingConfig(c ops.Config) string {
 	value := ""
 	if c.Value != nil {
 		value = *c.Value
@@ -101,7 +102,7 @@ func blockingConfig(c Config) string {
 	return ""
 }
 
-func (c *MigrationCheck) checkConfigs(brokers map[model.BrokerID]map[string]Config, ignored func(string) bool) {
+func (c *Readiness) checkConfigs(brokers map[model.BrokerID]map[string]ops.Config, ignored func(string) bool) {
 	blocking, unused := map[string][]model.BrokerID{}, map[string][]model.BrokerID{}
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
 		for name, config := range brokers[id] {
@@ -122,7 +123,7 @@ func (c *MigrationCheck) checkConfigs(brokers map[model.BrokerID]map[string]Conf
 	}
 }
 
-func (c *MigrationCheck) checkPartitions(minISR map[string]int) {
+func (c *Readiness) checkPartitions(minISR map[string]int) {
 	var topics []string
 	for name, t := range c.image.Topics.ByName {
 		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) <= max(1, minISR[name]) }) {
@@ -131,24 +132,13 @@ func (c *MigrationCheck) checkPartitions(minISR map[string]int) {
 	}
 	if len(topics) > 0 {
 		c.Differences = append(c.Differences, "these topics have no replica to spare and reject acks=all writes during each restart: "+
-			someNames(topics))
+			ops.SomeNames(topics))
 	}
-}
-
-// someNames lists the first names in sorted order.
-func someNames(names []string) string {
-	const shown = 10
-	slices.Sort(names)
-	text := legible.Line(strings.Join(names[:min(shown, len(names))], ", "))
-	if len(names) > shown {
-		text += fmt.Sprintf(" and %d more", len(names)-shown)
-	}
-	return text
 }
 
 // checkGroupTypes returns an error unless it is certain that no streams group exists. Apache
 // Kafka itself disables the feature regardless.
-func (a *Admin) checkGroupTypes(ctx context.Context, m *Migration) error {
+func checkGroupTypes(ctx context.Context, a *ops.Admin, m *Status) error {
 	if t := m.image.Topics.ByName[group.OffsetsTopic]; t != nil {
 		for i, p := range t.Partitions {
 			if !slices.Contains(m.liveBrokerIDs(), p.Leader) {
@@ -156,13 +146,13 @@ func (a *Admin) checkGroupTypes(ctx context.Context, m *Migration) error {
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ops.CoordinatorTimeout)
 	defer cancel()
 	var found []string
 	for _, id := range m.liveBrokerIDs() {
 		var resp *kmsg.ListGroupsResponse
-		if err := Retry(ctx, func() (err error) {
-			if resp, err = kmsg.NewPtrListGroupsRequest().RequestWith(ctx, a.cl.Broker(int(id))); err != nil {
+		if err := ops.Retry(ctx, func() (err error) {
+			if resp, err = kmsg.NewPtrListGroupsRequest().RequestWith(ctx, a.Client().Broker(int(id))); err != nil {
 				return err
 			}
 			return kerr.ErrorForCode(resp.ErrorCode)
@@ -177,23 +167,23 @@ func (a *Admin) checkGroupTypes(ctx context.Context, m *Migration) error {
 	}
 	if len(found) > 0 {
 		return fmt.Errorf("streams groups are not supported; move their applications to consumer groups, and delete: %s",
-			someNames(found))
+			ops.SomeNames(found))
 	}
 	return nil
 }
 
 // PlanPreparation validates disabling streams groups. UpdateFeatures applies it.
-func (a *Admin) PlanPreparation(ctx context.Context) (FeaturePlan, error) {
-	m, err := a.Migration(ctx) // its DESCRIBE on the cluster also reveals all groups
+func PlanPreparation(ctx context.Context, a *ops.Admin) (ops.FeaturePlan, error) {
+	m, err := Describe(ctx, a) // its DESCRIBE on the cluster also reveals all groups
 	if err == nil {
-		err = a.checkGroupTypes(ctx, m)
+		err = checkGroupTypes(ctx, a, m)
 	}
 	if err != nil {
-		return FeaturePlan{}, err
+		return ops.FeaturePlan{}, err
 	}
 	levels := map[string]int16{}
 	for _, name := range m.Unprepared {
 		levels[name] = 0
 	}
-	return a.PlanFeatures(ctx, SafeDowngrade, levels)
+	return a.PlanFeatures(ctx, ops.SafeDowngrade, levels)
 }

@@ -1,4 +1,4 @@
-package ops
+package migration
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 )
 
 const (
@@ -29,23 +30,23 @@ const (
 
 // checkZooKeeperBrokers returns a blocked check if a broker runs in ZooKeeper mode, and otherwise nil.
 // Such a cluster cannot describe a quorum.
-func (a *Admin) checkZooKeeperBrokers(ctx context.Context) (*MigrationCheck, error) {
-	ids, err := a.liveBrokers(ctx)
+func checkZooKeeperBrokers(ctx context.Context, a *ops.Admin) (*Readiness, error) {
+	ids, err := a.LiveBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ops.ReadTimeout)
 	defer cancel()
 	responses := make([]*kmsg.ApiVersionsResponse, len(ids))
-	forEach(len(ids), func(i int) (err error) {
-		responses[i], err = a.apiVersions(ctx, ids[i]) // an unreachable broker fails a later step
+	ops.ForEach(len(ids), func(i int) (err error) {
+		responses[i], err = a.BrokerVersions(ctx, ids[i]) // an unreachable broker fails a later step
 		return err
 	})
-	m := &Migration{Leader: -1, LeaderSoftware: RunsKafka, Unprepared: []string{}, Steps: []string{}}
+	m := &Status{Leader: -1, LeaderSoftware: RunsKafka, Unprepared: []string{}, Steps: []string{}}
 	var old []int32
 	migrating := false
 	for i, resp := range responses {
-		m.Nodes = append(m.Nodes, MigrationNode{ID: ids[i], Broker: true, Software: RunsKafka})
+		m.Nodes = append(m.Nodes, Node{ID: ids[i], Broker: true, Software: RunsKafka})
 		switch {
 		case resp == nil:
 			m.Nodes[i].Software = Offline
@@ -62,7 +63,7 @@ func (a *Admin) checkZooKeeperBrokers(ctx context.Context) (*MigrationCheck, err
 	case migrating:
 		blocker = "the migration from ZooKeeper is unfinished: brokers %v run in ZooKeeper mode; complete it with Apache Kafka 3.9 first"
 	}
-	return &MigrationCheck{Migration: m, Blockers: []string{fmt.Sprintf(blocker, old)}, Differences: []string{}}, nil
+	return &Readiness{Status: m, Blockers: []string{fmt.Sprintf(blocker, old)}, Differences: []string{}}, nil
 }
 
 func isZooKeeperAPI(k kmsg.ApiVersionsResponseApiKey) bool {
@@ -71,7 +72,7 @@ func isZooKeeperAPI(k kmsg.ApiVersionsResponseApiKey) bool {
 
 // checkZooKeeperControllers detects the last phase of a migration, in which all brokers run in KRaft mode
 // and only the controllers know that they still write to ZooKeeper.
-func (a *Admin) checkZooKeeperControllers(ctx context.Context, c *MigrationCheck, brokers map[model.BrokerID]map[string]Config) {
+func checkZooKeeperControllers(ctx context.Context, a *ops.Admin, c *Readiness, brokers map[model.BrokerID]map[string]ops.Config) {
 	if c.LeaderSoftware != RunsKafka || c.features[metadata.MetadataVersionFeature].Level > lastZooKeeperLevel {
 		return
 	}
@@ -85,7 +86,7 @@ func (a *Admin) checkZooKeeperControllers(ctx context.Context, c *MigrationCheck
 			}
 		}
 	}
-	switch resp, err := a.controllerVersions(ctx, addr); {
+	switch resp, err := controllerVersions(ctx, a, addr); {
 	case err != nil:
 		c.Differences = append(c.Differences, fmt.Sprintf("controller %d could not be queried from here, so an unfinished migration "+
 			"from ZooKeeper cannot be ruled out; tidemark storage check on that node detects one", c.Leader))
@@ -97,9 +98,9 @@ func (a *Admin) checkZooKeeperControllers(ctx context.Context, c *MigrationCheck
 
 // controllerVersions sends ApiVersions to a controller listener, with the client's TLS settings and then
 // without. It sends no SASL credentials: a listener responds to one such request before authentication.
-func (a *Admin) controllerVersions(ctx context.Context, addr string) (resp *kmsg.ApiVersionsResponse, err error) {
+func controllerVersions(ctx context.Context, a *ops.Admin, addr string) (resp *kmsg.ApiVersionsResponse, err error) {
 	type dialer = func(context.Context, string, string) (net.Conn, error)
-	own, _ := a.cl.OptValue(kgo.Dialer).(dialer)
+	own, _ := a.Client().OptValue(kgo.Dialer).(dialer)
 	for _, dial := range []dialer{own, new(net.Dialer).DialContext} {
 		if dial == nil {
 			continue

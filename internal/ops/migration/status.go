@@ -1,4 +1,4 @@
-package ops
+package migration
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 	"tidemark/internal/peer"
 	"tidemark/internal/placement"
 )
@@ -27,20 +28,20 @@ const (
 	KafkaOrOffline   Software = "Apache Kafka, or offline"
 )
 
-// MigrationNode is a broker, a voter or both.
-type MigrationNode struct {
+// Node is a broker, a voter or both.
+type Node struct {
 	ID       int32    `json:"id"`
 	Broker   bool     `json:"broker"`
 	Voter    bool     `json:"voter"`
 	Software Software `json:"software"`
 }
 
-// Migration is the progress of a migration from Apache Kafka.
-type Migration struct {
-	Nodes           []MigrationNode `json:"nodes"`
-	Leader          int32           `json:"activeController"`
-	LeaderSoftware  Software        `json:"activeControllerSoftware"`
-	UnderReplicated int             `json:"underReplicatedPartitions"`
+// Status is the progress of a migration from Apache Kafka.
+type Status struct {
+	Nodes           []Node   `json:"nodes"`
+	Leader          int32    `json:"activeController"`
+	LeaderSoftware  Software `json:"activeControllerSoftware"`
+	UnderReplicated int      `json:"underReplicatedPartitions"`
 	// Unprepared are the enabled features that PlanPreparation would disable.
 	Unprepared []string `json:"unpreparedFeatures"`
 	// Steps are what remains to be done, in order.
@@ -48,34 +49,34 @@ type Migration struct {
 	Warning string   `json:"warning,omitempty"`
 
 	image    *metadata.Image
-	features map[string]Feature
+	features map[string]ops.Feature
 	hidden   error            // ErrIncompleteView, or nil
 	reserved []model.BrokerID // in maintenance mode
 
 	leaderAddress string // of its controller listener; "" if the quorum does not report it
 }
 
-// Migration inspects the cluster.
-func (a *Admin) Migration(ctx context.Context) (*Migration, error) {
+// Describe inspects the cluster.
+func Describe(ctx context.Context, a *ops.Admin) (*Status, error) {
 	q, err := a.Quorum(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m := &Migration{Leader: q.Leader, LeaderSoftware: RunsKafka, image: metadata.Empty(), Unprepared: []string{}}
-	if err := cmp.Or(a.addBrokers(ctx, m.image), a.addTopics(ctx, m.image)); err != nil {
+	m := &Status{Leader: q.Leader, LeaderSoftware: RunsKafka, image: metadata.Empty(), Unprepared: []string{}}
+	if err := cmp.Or(a.AddBrokers(ctx, m.image), a.AddTopics(ctx, m.image)); err != nil {
 		return nil, err
 	}
 	if m.features, _, err = a.Features(ctx); err != nil {
 		return nil, err
 	}
-	switch st, err := a.queryPlacement(ctx, placement.Query{Limit: 1}); {
+	switch st, err := a.QueryPlacement(ctx, placement.Query{Limit: 1}); {
 	case err != nil:
 		return nil, err
 	case st != nil:
 		m.LeaderSoftware, m.reserved = RunsTidemark, slices.Sorted(maps.Keys(placement.ParseIntent(st.Intent).Maintenance))
 	}
 	m.hidden = a.RequireCompleteView(ctx, m.image, slices.Collect(maps.Keys(m.image.Brokers)))
-	if m.hidden != nil && !errors.Is(m.hidden, ErrIncompleteView) {
+	if m.hidden != nil && !errors.Is(m.hidden, ops.ErrIncompleteView) {
 		return nil, m.hidden
 	}
 	for _, name := range metadata.GroupTypeFeatures {
@@ -90,22 +91,22 @@ func (a *Admin) Migration(ctx context.Context) (*Migration, error) {
 			}
 		}
 	}
-	m.setNodes(a.brokerSoftware(ctx, m.image), q)
+	m.setNodes(brokerSoftware(ctx, a, m.image), q)
 	m.plan()
 	return m, nil
 }
 
-func (a *Admin) brokerSoftware(ctx context.Context, img *metadata.Image) []MigrationNode {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+func brokerSoftware(ctx context.Context, a *ops.Admin, img *metadata.Image) []Node {
+	ctx, cancel := context.WithTimeout(ctx, ops.ReadTimeout)
 	defer cancel()
 	ids := slices.Sorted(maps.Keys(img.Brokers))
-	nodes := make([]MigrationNode, len(ids))
-	forEach(len(ids), func(i int) error {
-		nodes[i] = MigrationNode{ID: int32(ids[i]), Broker: true, Software: Offline}
+	nodes := make([]Node, len(ids))
+	ops.ForEach(len(ids), func(i int) error {
+		nodes[i] = Node{ID: int32(ids[i]), Broker: true, Software: Offline}
 		if img.Brokers[ids[i]].Fenced {
 			return nil
 		}
-		resp, err := peer.IdentityRequest().RequestWith(ctx, a.cl.Broker(int(ids[i])))
+		resp, err := peer.IdentityRequest().RequestWith(ctx, a.Client().Broker(int(ids[i])))
 		if err == nil {
 			if nodes[i].Software = RunsKafka; peer.DecodeIdentity(resp).Tidemark {
 				nodes[i].Software = RunsTidemark
@@ -118,7 +119,7 @@ func (a *Admin) brokerSoftware(ctx context.Context, img *metadata.Image) []Migra
 		for _, p := range t.Partitions {
 			for _, id := range p.Replicas {
 				if !slices.Contains(ids, id) {
-					ids, nodes = append(ids, id), append(nodes, MigrationNode{ID: int32(id), Broker: true, Software: Offline})
+					ids, nodes = append(ids, id), append(nodes, Node{ID: int32(id), Broker: true, Software: Offline})
 				}
 			}
 		}
@@ -126,32 +127,32 @@ func (a *Admin) brokerSoftware(ctx context.Context, img *metadata.Image) []Migra
 	return nodes
 }
 
-func (m *Migration) setNodes(brokers []MigrationNode, q Quorum) {
+func (m *Status) setNodes(brokers []Node, q ops.Quorum) {
 	m.Nodes = brokers
 	for _, v := range q.Nodes {
-		if v.ID == q.Leader && v.listener != nil {
-			m.leaderAddress = v.listener.Address()
+		if v.ID == q.Leader && v.Listener() != nil {
+			m.leaderAddress = v.Listener().Address()
 		}
-		switch i := slices.IndexFunc(m.Nodes, func(n MigrationNode) bool { return n.ID == v.ID }); {
-		case v.Role == RoleObserver:
+		switch i := slices.IndexFunc(m.Nodes, func(n Node) bool { return n.ID == v.ID }); {
+		case v.Role == ops.RoleObserver:
 		case i >= 0:
 			m.Nodes[i].Voter = true
 		case v.Fetching():
-			m.Nodes = append(m.Nodes, MigrationNode{ID: v.ID, Voter: true, Software: m.LeaderSoftware})
+			m.Nodes = append(m.Nodes, Node{ID: v.ID, Voter: true, Software: m.LeaderSoftware})
 		case m.LeaderSoftware == RunsKafka:
-			m.Nodes = append(m.Nodes, MigrationNode{ID: v.ID, Voter: true, Software: StandbyOrOffline})
+			m.Nodes = append(m.Nodes, Node{ID: v.ID, Voter: true, Software: StandbyOrOffline})
 		default:
-			m.Nodes = append(m.Nodes, MigrationNode{ID: v.ID, Voter: true, Software: KafkaOrOffline})
+			m.Nodes = append(m.Nodes, Node{ID: v.ID, Voter: true, Software: KafkaOrOffline})
 		}
 	}
-	slices.SortFunc(m.Nodes, func(a, b MigrationNode) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(m.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
 // plan lists the remaining steps: brokers, then voters, and the active controller last.
-func (m *Migration) plan() {
+func (m *Status) plan() {
 	m.Steps = []string{}
 	step := func(format string, args ...any) { m.Steps = append(m.Steps, fmt.Sprintf(format, args...)) }
-	if m.hidden != nil && slices.ContainsFunc(m.Nodes, func(n MigrationNode) bool { return n.Software != RunsTidemark }) {
+	if m.hidden != nil && slices.ContainsFunc(m.Nodes, func(n Node) bool { return n.Software != RunsTidemark }) {
 		step("Find out whether a restart is safe: %v.", m.hidden)
 	}
 	var brokers, voters []int32
@@ -207,7 +208,7 @@ func (m *Migration) plan() {
 }
 
 // liveBrokerIDs are the brokers that responded.
-func (m *Migration) liveBrokerIDs() (ids []model.BrokerID) {
+func (m *Status) liveBrokerIDs() (ids []model.BrokerID) {
 	for _, n := range m.Nodes {
 		if n.Broker && n.Software != Offline {
 			ids = append(ids, model.BrokerID(n.ID))

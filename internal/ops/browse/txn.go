@@ -1,4 +1,4 @@
-package ops
+package browse
 
 import (
 	"cmp"
@@ -8,10 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/ops"
 )
 
-// BrowsedRecord is a record with the outcome of its transaction.
-type BrowsedRecord struct {
+// Record is a record with the outcome of its transaction.
+type Record struct {
 	*kgo.Record
 	// Transaction is committed, aborted, or pending at or above the last stable offset. It is "" without a transaction.
 	Transaction string
@@ -19,8 +21,8 @@ type BrowsedRecord struct {
 
 // withOutcomes reads transactional records again with read_committed, because only that response tells
 // which were aborted. The records are of one partition, in order.
-func (a *Admin) withOutcomes(ctx context.Context, t kadm.TopicDetail, records []*kgo.Record, readCommitted bool) ([]BrowsedRecord, error) {
-	out, committed := make([]BrowsedRecord, len(records)), map[int64]bool{}
+func withOutcomes(ctx context.Context, a *ops.Admin, t kadm.TopicDetail, records []*kgo.Record, readCommitted bool) ([]Record, error) {
+	out, committed := make([]Record, len(records)), map[int64]bool{}
 	var stableTo int64 // of the offsets that were read again
 	unstable := false
 	for i, r := range records {
@@ -28,7 +30,7 @@ func (a *Admin) withOutcomes(ctx context.Context, t kadm.TopicDetail, records []
 			continue
 		}
 		if !readCommitted && !unstable && r.Offset >= stableTo {
-			visible, next, err := a.fetchAt(ctx, t, r.Partition, r.Offset, true)
+			visible, next, err := a.FetchAt(ctx, t, r.Partition, r.Offset, true)
 			if err != nil {
 				return nil, err
 			}
@@ -50,8 +52,8 @@ func (a *Admin) withOutcomes(ctx context.Context, t kadm.TopicDetail, records []
 }
 
 // StableRanges ends the ranges at the last stable offset, and returns how many offsets that removes.
-func (a *Admin) StableRanges(ctx context.Context, topic string, ranges []OffsetRange) (removed int64, err error) {
-	stable, err := kadm.NewClient(a.cl).ListCommittedOffsets(ctx, topic)
+func StableRanges(ctx context.Context, a *ops.Admin, topic string, ranges []ops.OffsetRange) (removed int64, err error) {
+	stable, err := kadm.NewClient(a.Client()).ListCommittedOffsets(ctx, topic)
 	for i, r := range ranges {
 		o, ok := stable.Lookup(topic, r.Partition)
 		if !ok || o.Err != nil {

@@ -1,4 +1,4 @@
-package ops
+package loadtest
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/ops"
 )
 
 // Load is the extent of a load test. It ends at the first limit that is not 0, or with its context.
@@ -36,15 +37,6 @@ const (
 	payloadPoolBytes = 4 << 20  // larger than a batch, so that codecs find no repeats
 )
 
-// TopicRange returns the log start offsets and high watermarks of a topic.
-func (a *Admin) TopicRange(ctx context.Context, topic string) (start, end Offsets, err error) {
-	tps, err := a.expand(ctx, Selection{Topic: topic})
-	if err != nil {
-		return nil, nil, err
-	}
-	return a.logRanges(ctx, tps)
-}
-
 // ProduceLoad sends records of random letters.
 type ProduceLoad struct {
 	Load
@@ -55,11 +47,11 @@ type ProduceLoad struct {
 
 // Run produces with a new client, and stops at the first failed record. With a Rate, latency
 // counts from when a record was due, so that a stall shows in every record that it delays.
-func (l ProduceLoad) Run(ctx context.Context, opts []kgo.Opt, m *Meter) (PerfResult, error) {
+func (l ProduceLoad) Run(ctx context.Context, opts []kgo.Opt, m *Meter) (Result, error) {
 	cl, err := kgo.NewClient(append(slices.Clip(opts), kgo.DefaultProduceTopic(l.Topic), kgo.ProducerLinger(l.Linger),
 		kgo.MaxBufferedBytes(max(perfBufferBytes, 2*l.RecordBytes)))...)
 	if err != nil {
-		return PerfResult{}, err
+		return Result{}, err
 	}
 	defer cl.Close()
 	pool := make([]byte, payloadPoolBytes+l.RecordBytes)
@@ -98,7 +90,7 @@ func (l ProduceLoad) Run(ctx context.Context, opts []kgo.Opt, m *Meter) (PerfRes
 	if ctx.Err() != nil {
 		return result, nil
 	}
-	return result, requires(context.Cause(running), acl.Write, acl.Topic, l.Topic)
+	return result, ops.Requires(context.Cause(running), acl.Write, acl.Topic, l.Topic)
 }
 
 // awaitTurn waits until record n is due, and returns the start of its latency.
@@ -120,7 +112,7 @@ func (l ProduceLoad) awaitTurn(ctx context.Context, began time.Time, n int64) ti
 // ConsumeLoad reads a topic without a consumer group.
 type ConsumeLoad struct {
 	Load
-	Start, End Offsets // from TopicRange
+	Start, End ops.Offsets // from TopicRange
 	// Follow reads new records from End on and measures end-to-end latency by their
 	// timestamps. Otherwise the test reads from Start to End and measures fetch latency.
 	Follow bool
@@ -137,7 +129,7 @@ func (t fetchTimer) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E
 }
 
 // Run consumes with a new client.
-func (l ConsumeLoad) Run(ctx context.Context, opts []kgo.Opt, m *Meter) (PerfResult, error) {
+func (l ConsumeLoad) Run(ctx context.Context, opts []kgo.Opt, m *Meter) (Result, error) {
 	from, left := map[int32]kgo.Offset{}, map[int32]int64{}
 	for tp, end := range l.End {
 		if l.Follow {
@@ -148,7 +140,7 @@ func (l ConsumeLoad) Run(ctx context.Context, opts []kgo.Opt, m *Meter) (PerfRes
 	}
 	// Control records are kept because a partition can end with one.
 	opts = append(slices.Clip(opts), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.Topic: from}), kgo.KeepControlRecords())
-	opts = append(opts, LegacyFormatOptions()...)
+	opts = append(opts, ops.LegacyFormatOptions()...)
 	kind := "end-to-end"
 	if !l.Follow {
 		kind, opts = "fetch", append(opts, kgo.WithHooks(fetchTimer{m}))
@@ -156,7 +148,7 @@ func (l ConsumeLoad) Run(ctx context.Context, opts []kgo.Opt, m *Meter) (PerfRes
 	began := time.Now()
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
-		return PerfResult{}, err
+		return Result{}, err
 	}
 	defer cl.Close()
 	ctx, cancel := l.limit(ctx)
@@ -164,7 +156,7 @@ func (l ConsumeLoad) Run(ctx context.Context, opts []kgo.Opt, m *Meter) (PerfRes
 	for err == nil && ctx.Err() == nil && len(left) > 0 && l.wantsMore(m.Records()) {
 		err = l.poll(ctx, cl, m, left)
 	}
-	return m.result(kind, time.Since(began)), requires(err, acl.Read, acl.Topic, l.Topic)
+	return m.result(kind, time.Since(began)), ops.Requires(err, acl.Read, acl.Topic, l.Topic)
 }
 
 // poll counts one round of records, and removes finished partitions from left.

@@ -1,4 +1,4 @@
-package ops
+package failback
 
 import (
 	"cmp"
@@ -8,17 +8,17 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
+	"tidemark/internal/ops"
 )
 
-// Failback asks the former source of a mirror to follow the cluster that was promoted in its place.
-type Failback struct {
+// Options describe a failback: the former source of a mirror follows the cluster that was promoted in its place.
+type Options struct {
 	Mirror string
 	// Settings need only Source. The patterns are taken from the promoted cluster's mirror.
 	Settings mirror.Settings
@@ -28,8 +28,8 @@ type Failback struct {
 	FollowRetention bool
 }
 
-// FailbackPlan is a validated Failback.
-type FailbackPlan struct {
+// Plan is the result of validating Options.
+type Plan struct {
 	Mirror          string          `json:"mirror"`
 	Settings        mirror.Settings `json:"settings"`
 	SourceClusterID string          `json:"sourceClusterId"`
@@ -52,7 +52,7 @@ type FailbackPlan struct {
 	exists   bool
 	acls     []string // the promoted cluster's baseline
 	requests []mirror.TopicRequest
-	forks    Offsets
+	forks    ops.Offsets
 }
 
 // LostRecords counts the committed records that a failback takes from read_committed consumers.
@@ -63,7 +63,7 @@ type LostRecords struct {
 }
 
 // Unstable returns how many offsets before a partition's fork the transactions begin that were open at the fork.
-func (p *FailbackPlan) Unstable(topic string, partition int32) model.Offset {
+func (p *Plan) Unstable(topic string, partition int32) model.Offset {
 	for _, r := range p.requests {
 		if r.Name == topic {
 			return r.Unstable[partition]
@@ -73,7 +73,7 @@ func (p *FailbackPlan) Unstable(topic string, partition int32) model.Offset {
 }
 
 // LowerFork extends Discard[i] to the start of the batch in which its fork lies, because a log cannot keep part of a batch.
-func (p *FailbackPlan) LowerFork(i int, base model.Offset) {
+func (p *Plan) LowerFork(i int, base model.Offset) {
 	d := &p.Discard[i]
 	tp := model.TopicPartition{Topic: d.Topic, Partition: d.Partition}
 	for _, r := range p.requests {
@@ -88,13 +88,13 @@ func (p *FailbackPlan) LowerFork(i int, base model.Offset) {
 }
 
 // FindCappedGroups sets CappedGroups. It fails if one of them has members.
-func (p *FailbackPlan) FindCappedGroups(ctx context.Context, a *Admin) (err error) {
+func (p *Plan) FindCappedGroups(ctx context.Context, a *ops.Admin) (err error) {
 	p.CappedGroups, err = a.CapBeforeTruncation(ctx, p.forks, true)
 	return err
 }
 
-// FailbackRequest makes a topic follow the promoted topic t.
-func FailbackRequest(t report.MirrorTopic) mirror.TopicRequest {
+// TopicRequest makes a topic follow the promoted topic t.
+func TopicRequest(t report.MirrorTopic) mirror.TopicRequest {
 	r := mirror.TopicRequest{Name: t.Topic, SourceTopicID: t.TopicID, PromotionEpoch: t.PromotionEpoch,
 		Unstable: map[int32]model.Offset{}, WasCompacted: t.WasCompacted}
 	for _, s := range t.Statuses {
@@ -113,22 +113,10 @@ func FailbackRequest(t report.MirrorTopic) mirror.TopicRequest {
 	return r
 }
 
-// ProblemsError joins the problems of a source check, or returns nil.
-func ProblemsError(problems []report.MirrorProblem) error {
-	var all []error
-	for _, p := range problems[:min(len(problems), 10)] {
-		all = append(all, &BrokerError{kerr.InvalidRequest, p.String()})
-	}
-	if more := len(problems) - len(all); more > 0 {
-		all = append(all, fmt.Errorf("and %d more problems", more))
-	}
-	return errors.Join(all...)
-}
-
-// PlanFailback reads the forks from the promoted cluster, and compares them with this cluster's logs.
-func (a *Admin) PlanFailback(ctx context.Context, f Failback) (*FailbackPlan, error) {
-	p := &FailbackPlan{Mirror: f.Mirror, Settings: f.Settings, Topics: []string{}, Following: []string{},
-		Discard: []report.MirrorRange{}, forks: Offsets{}}
+// NewPlan reads the forks from the promoted cluster, and compares them with this cluster's logs.
+func NewPlan(ctx context.Context, a *ops.Admin, f Options) (*Plan, error) {
+	p := &Plan{Mirror: f.Mirror, Settings: f.Settings, Topics: []string{}, Following: []string{},
+		Discard: []report.MirrorRange{}, forks: ops.Offsets{}}
 	existing, err := a.Mirror(ctx, f.Mirror)
 	p.exists = err == nil
 	reopens := p.exists && existing.State == mirror.Promoted
@@ -142,15 +130,15 @@ func (a *Admin) PlanFailback(ctx context.Context, f Failback) (*FailbackPlan, er
 	default:
 		f.Settings.Reversed = true
 	}
-	check, err := a.CheckSource(ctx, SourceCheck{Mirror: f.Mirror, Settings: f.Settings, Failback: true})
+	check, err := a.CheckSource(ctx, ops.SourceCheck{Mirror: f.Mirror, Settings: f.Settings, Failback: true})
 	if err == nil {
-		err = ProblemsError(check.Problems)
+		err = ops.ProblemsError(check.Problems)
 	}
 	switch {
 	case err != nil:
 		return nil, err
 	case check.Failback == nil:
-		return nil, errNoResult
+		return nil, ops.ErrNoResult
 	case p.exists && existing.SourceClusterID != check.SourceClusterID:
 		return nil, fmt.Errorf("mirror %s already follows another cluster, %s; choose another name", f.Mirror, existing.SourceClusterID)
 	}
@@ -200,7 +188,7 @@ func reopenedSettings(s, given mirror.Settings) mirror.Settings {
 }
 
 // addProduced compares ages, so that the two clusters' clocks need not agree.
-func (p *FailbackPlan) addProduced(ages map[string]int64, promoted []report.MirrorTopic) {
+func (p *Plan) addProduced(ages map[string]int64, promoted []report.MirrorTopic) {
 	p.Produced = map[string]int64{}
 	for _, t := range promoted {
 		age, recent := ages[t.Topic]
@@ -222,13 +210,13 @@ func retainsAsRequested(existing, requested mirror.Settings) bool {
 }
 
 // checkRetention requires a decision, because retention saves nothing in lost-found.
-func (p *FailbackPlan) checkRetention(shorter []report.MirrorProblem, accepted bool) error {
+func (p *Plan) checkRetention(shorter []report.MirrorProblem, accepted bool) error {
 	shorter = slices.DeleteFunc(shorter, func(s report.MirrorProblem) bool { return !slices.Contains(p.Topics, s.Topic) })
 	switch {
 	case len(shorter) == 0 || p.Settings.KeepRecords:
 	case !accepted:
 		return errors.Join(errors.New("this cluster keeps older records than the source, and would delete them; to keep them, use "+
-			"--keep-records, or else --follow-retention"), ProblemsError(shorter))
+			"--keep-records, or else --follow-retention"), ops.ProblemsError(shorter))
 	default:
 		for _, s := range shorter {
 			p.Warnings = append(p.Warnings, "old records will be deleted: "+s.String())
@@ -247,7 +235,7 @@ func selectPromoted(all []report.MirrorTopic, names []string) ([]report.MirrorTo
 }
 
 // failbackSettings reverses the promoted mirror. Its replication factor and configs suit the other cluster, so they are not taken.
-func failbackSettings(f Failback, from *report.Mirror, topics []report.MirrorTopic) mirror.Settings {
+func failbackSettings(f Options, from *report.Mirror, topics []report.MirrorTopic) mirror.Settings {
 	s := from.Settings.Reverse(f.Settings)
 	if from.SettingsHidden {
 		s.Groups = []string{".*"}
@@ -264,14 +252,14 @@ func failbackSettings(f Failback, from *report.Mirror, topics []report.MirrorTop
 	return s
 }
 
-func (p *FailbackPlan) addTopics(ctx context.Context, a *Admin, promoted []report.MirrorTopic, existing report.Mirror,
+func (p *Plan) addTopics(ctx context.Context, a *ops.Admin, promoted []report.MirrorTopic, existing report.Mirror,
 	unsaved bool) error {
 	catalog, err := a.Catalog(ctx, nil)
 	if err != nil {
 		return err
 	}
 	for _, t := range promoted {
-		r := FailbackRequest(t)
+		r := TopicRequest(t)
 		r.Unsaved = unsaved
 		local, exists := catalog.Topics[t.Topic]
 		switch {
@@ -297,7 +285,7 @@ func (p *FailbackPlan) addTopics(ctx context.Context, a *Admin, promoted []repor
 	return p.addDiscard(ctx, a, promoted)
 }
 
-func (p *FailbackPlan) addDiscard(ctx context.Context, a *Admin, promoted []report.MirrorTopic) (err error) {
+func (p *Plan) addDiscard(ctx context.Context, a *ops.Admin, promoted []report.MirrorTopic) (err error) {
 	epochs, promotion := map[model.TopicPartition]int32{}, map[string]model.LeaderEpoch{}
 	for tp := range p.forks {
 		epochs[tp] = -1
@@ -305,13 +293,13 @@ func (p *FailbackPlan) addDiscard(ctx context.Context, a *Admin, promoted []repo
 	for _, t := range promoted {
 		promotion[t.Topic] = t.PromotionEpoch
 	}
-	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ops.CoordinatorTimeout)
 	defer cancel()
-	var ends map[model.TopicPartition]LogEnd
-	if err := Retry(ctx, func() (err error) { ends, err = a.LogEnds(ctx, epochs); return err }); err != nil {
+	var ends map[model.TopicPartition]ops.LogEnd
+	if err := ops.Retry(ctx, func() (err error) { ends, err = a.LogEnds(ctx, epochs); return err }); err != nil {
 		return fmt.Errorf("cannot preview the records to discard: %w", err)
 	}
-	for _, tp := range sortedPartitions(ends) {
+	for _, tp := range ops.SortedPartitions(ends) {
 		if model.LeaderEpoch(ends[tp].LeaderEpoch) >= promotion[tp.Topic] { // the controller rejects this too
 			return fmt.Errorf("topic %s was promoted here after it was in the source; to end a drill or undo that failover, run "+
 				"tidemark mirrors revert here; the other cluster needs a failback only if its clients have moved here", tp.Topic)
@@ -324,28 +312,15 @@ func (p *FailbackPlan) addDiscard(ctx context.Context, a *Admin, promoted []repo
 	return nil
 }
 
-// CapBeforeTruncation is CapOffsets for logs that are about to be truncated. It fails if an affected group has members.
-func (a *Admin) CapBeforeTruncation(ctx context.Context, limits Offsets, dryRun bool) ([]string, error) {
-	if len(limits) == 0 {
-		return []string{}, nil
-	}
-	capped, active, err := a.CapOffsets(ctx, limits, dryRun)
-	if err == nil && len(active) > 0 {
-		err = codeErrorf(kerr.NonEmptyGroup, "these groups have consumed records that would be discarded, and would skip the ones that "+
-			"replace them; stop their consumers first: %s", strings.Join(active, ", "))
-	}
-	return append([]string{}, capped...), err
-}
-
-func (p *FailbackPlan) create(ctx context.Context, a *Admin, validateOnly bool) error {
+func (p *Plan) create(ctx context.Context, a *ops.Admin, validateOnly bool) error {
 	_, err := a.AlterMirror(ctx, mirror.Request{Action: mirror.Create, Mirror: p.Mirror, Settings: &p.Settings,
 		SourceClusterID: p.SourceClusterID, ValidateOnly: validateOnly})
 	return err
 }
 
-// Failback applies the plan. Each step can be repeated, and the offsets are lowered first, because a further plan
+// Apply applies the plan. Each step can be repeated, and the offsets are lowered first, because a further plan
 // no longer sees them once a topic follows.
-func (a *Admin) Failback(ctx context.Context, p *FailbackPlan) error {
+func Apply(ctx context.Context, a *ops.Admin, p *Plan) error {
 	_, err := a.CapBeforeTruncation(ctx, p.forks, false)
 	if err == nil && !p.exists {
 		err = p.create(ctx, a, false)
@@ -358,16 +333,5 @@ func (a *Admin) Failback(ctx context.Context, p *FailbackPlan) error {
 	if err != nil {
 		return fmt.Errorf("the failback is incomplete: %w; run the command again to resume", err)
 	}
-	return TopicsError(results)
-}
-
-// TopicsError joins the errors of the topics that a mirror request has rejected, or returns nil.
-func TopicsError(results []mirror.TopicResult) error {
-	var problems []report.MirrorProblem
-	for _, r := range results {
-		if r.Error != "" {
-			problems = append(problems, report.MirrorProblem{Topic: r.Name, Message: r.Error})
-		}
-	}
-	return ProblemsError(problems)
+	return ops.TopicsError(results)
 }

@@ -1,0 +1,2 @@
+// Package browse searches and copies a topic's records, without a consumer group.
+package browse
