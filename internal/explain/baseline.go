@@ -30,7 +30,7 @@ func (q *inquiry) heldOverloads(f *draft) (out []overload) {
 		}
 		steps := q.loadSteps(b.Broker)
 		t := health.Throughput{Now: max(presentRate(steps), meanRate(steps)), Before: float64(b.Before), BeforeKnown: true}
-		if t.Now >= max(health.MoreFactor*t.Before, float64(b.After)/2) && !q.isSlowerThanPeers(b.Broker) {
+		if t.Now >= max(health.MoreFactor*t.Before, float64(b.After)/2) && !q.isSlowerThanPeers(b.Broker, b.Resource) {
 			if b.OfPeers {
 				t = health.Throughput{Now: t.Now, Peers: t.Before}
 			}
@@ -59,8 +59,12 @@ func (q *inquiry) canFollowOverload(f *draft, b Baseline) bool {
 func (q *inquiry) isUnexplainedLag(f *draft) bool {
 	lags := slices.Contains([]Code{CodeReplicasBehind, CodeBrokerPaused, CodeFlapping}, f.Code) ||
 		f.Code == CodeCatchingUp && f.ETASeconds == nil
-	return lags && f.harm.followersReported && f.Failure.File.Kind == "" && q.running(f.Culprit.Nodes[0])
+	return lags && f.harm.followersReported && f.Failure.File.Kind == "" && q.running(f.Culprit.Nodes[0]) &&
+		!q.copiesSlowerThan(f.Culprit.Nodes[0], stuckRate, stuckSeconds)
 }
+
+// A follower that copies less than stuckRate bytes per second for stuckSeconds is stuck. Even a full link delivers more.
+const stuckRate, stuckSeconds = 1 << 10, 60
 
 // newOverload starts a baseline.
 func (q *inquiry) newOverload(id model.BrokerID, resource Resource, t health.Throughput, onset int) overload {

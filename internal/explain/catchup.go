@@ -159,6 +159,23 @@ func (e *Evidence) progressOf(concerned func(leader, to model.BrokerID) bool) (p
 	return p
 }
 
+// copiesSlowerThan compares a follower's total rate with a limit. It is false unless each copy was measured for that long.
+func (e *Evidence) copiesSlowerThan(id model.BrokerID, bytesPerSecond, seconds float64) bool {
+	rate, measured := 0.0, false
+	for _, n := range e.Nodes {
+		for _, c := range n.Copies {
+			if c.To != id || c.Bytes == 0 {
+				continue
+			}
+			if c.Seconds < seconds {
+				return false
+			}
+			rate, measured = rate+copyRate(&c), true
+		}
+	}
+	return measured && rate < bytesPerSecond
+}
+
 // About formats a remaining time, rounded up to whole seconds.
 func About(seconds float64) string {
 	return (time.Duration(math.Ceil(min(seconds, 1e9))) * time.Second).String()

@@ -214,7 +214,9 @@ func checkFollowers(q *inquiry) {
 		}
 		b := findingTemplate{code: CodeReplicasBehind, of: byFollower, text: "Replicas on broker %s are out of sync",
 			advice: "The cause is not known yet. Check again shortly with tidemark replicas or the web console."}
-		if known, ok := causeTemplates[s.cause()]; ok {
+		if q.followsRestart(s) {
+			b = causeTemplates[replicastate.CauseBacklog]
+		} else if known, ok := causeTemplates[s.cause()]; ok {
 			b = known
 		}
 		culprit := b.of(s)

@@ -127,7 +127,7 @@ func checkStalledGroups(q *inquiry) {
 		for _, g := range n.Stalled {
 			tp := model.TopicPartition{Topic: g.Topic, Partition: g.Partition}
 			blocked := slices.ContainsFunc(q.Transactions, func(t BlockingTxn) bool {
-				return t.TP() == tp && slices.Contains(t.Groups, g.Group)
+				return t.TP() == tp && slices.Contains(t.Groups, g.Group) && q.accountsForStall(t, g)
 			})
 			if g.Seconds < q.stallLimit(g) || !q.has(tp) || blocked {
 				continue
@@ -157,6 +157,13 @@ func checkStalledGroups(q *inquiry) {
 			q.addGroupFinding(f, n.ID)
 		}
 	}
+}
+
+// accountsForStall is false for a group that had stalled before an expected transaction began, further back in the log.
+// A sink almost always has an open transaction, which would hide that group forever.
+func (q *inquiry) accountsForStall(t BlockingTxn, g report.StalledGroup) bool {
+	const markers = 5 // that a consumer may not commit
+	return q.isOverdue(t) || g.Offset+markers >= t.Start || g.Seconds < q.At.Sub(t.Since).Seconds()+q.stallLimit(g)
 }
 
 // stallLimit is the number of seconds after which a group has departed from its own rhythm, and from that of the

@@ -4,13 +4,30 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"tidemark/internal/diagnosis/replicastate"
 	"tidemark/internal/model"
 )
 
-// rebuildBytesMin is the backlog from which copying it fills a link.
-const rebuildBytesMin = 1 << 20
+const (
+	// A copy can fill a healthy link from this backlog, and from this many bytes per second.
+	rebuildBytesMin, rebuildRateMin = 1 << 20, 64 << 10
+	// For startGrace, what leaders have measured of a follower may date from its downtime or its previous incarnation.
+	startGrace = 30 * time.Second
+)
+
+func (q *inquiry) hasJustStarted(id model.BrokerID) bool {
+	n := q.Nodes[id]
+	return n != nil && q.At.Sub(n.Started.Add(-n.Clock)) < startGrace
+}
+
+// followsRestart matches what a healthy follower shows until it has fetched each partition a few times.
+func (q *inquiry) followsRestart(s *symptom) bool {
+	return s.hasCause(replicastate.CauseNeverFetched, replicastate.CauseEpochMismatch, replicastate.CauseFetchStopped,
+		replicastate.CauseNotAdvancing, replicastate.CauseSlowerThanLeader, replicastate.CauseISRUpdatePending) &&
+		q.hasJustStarted(s.replica) && q.isRebuilding(s) && followerCause(s.reported).Kind == ""
+}
 
 // isRebuilding reports whether a follower lags because it lost its log or was offline, rather than because it is slow.
 func (q *inquiry) isRebuilding(s *symptom) bool {
@@ -42,7 +59,8 @@ func (q *inquiry) takeRebuilds(findings []int) (rest []int) {
 				taken = append(taken, i)
 			}
 		}
-		if len(taken) > 0 && !p.never && p.bytes >= rebuildBytesMin {
+		crawls := !q.hasJustStarted(id) && q.copiesSlowerThan(id, rebuildRateMin, trendMin)
+		if len(taken) > 0 && !p.never && !crawls && p.bytes >= rebuildBytesMin {
 			q.addRebuild(id, p, taken)
 		}
 	}

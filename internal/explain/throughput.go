@@ -98,9 +98,33 @@ func meanRate(steps []report.LoadStep) float64 {
 	return bytes / max(seconds, 1)
 }
 
-// isSlowerThanPeers reports whether the load cannot account for a broker's pauses: a peer carries a similar one without
+// isSlowerThanPeers reports whether equal brokers show that the load cannot account for a broker's delays.
+func (q *inquiry) isSlowerThanPeers(id model.BrokerID, resource Resource) bool {
+	return q.pausesUnlikePeers(id) || resource == OnDisk && q.hasOnlySlowDisk(id)
+}
+
+// hasOnlySlowDisk reports whether no other broker has a slow disk, although at least half of them carry as much.
+func (q *inquiry) hasOnlySlowDisk(id model.BrokerID) bool {
+	const sameShare = 0.9
+	peers, equal := 0, 0
+	for _, other := range q.activeBrokers() {
+		if n := q.Nodes[other]; n == nil || slices.ContainsFunc(n.Disks, isSlowDisk) != (other == id) {
+			return false
+		}
+		if other == id {
+			continue
+		}
+		peers++
+		if meanRate(q.loadSteps(other)) >= sameShare*meanRate(q.loadSteps(id)) {
+			equal++
+		}
+	}
+	return equal > 0 && 2*equal >= peers
+}
+
+// pausesUnlikePeers reports whether the load cannot account for a broker's pauses: a peer carries a similar one without
 // any, or the process is suspended most of the time without waiting for a CPU.
-func (q *inquiry) isSlowerThanPeers(id model.BrokerID) bool {
+func (q *inquiry) pausesUnlikePeers(id model.BrokerID) bool {
 	const suspendedShare = 0.5
 	n := q.Nodes[id]
 	return n != nil && slices.ContainsFunc(q.activeBrokers(), func(other model.BrokerID) bool {

@@ -120,7 +120,7 @@ func (q *inquiry) overloadsBehind(f *draft, affected []model.BrokerID) (out []ov
 		sameWrites, guessed := resource == OnDisk && t.Peers > 0, f.Code == CodeRequestsSlow
 		wasOffline := slices.ContainsFunc(q.symptoms, func(s *symptom) bool { return s.replica == id && q.isRebuilding(s) })
 		otherwiseExplained := !t.Proven() && (sameWrites || wasOffline || guessed || len(q.settingsOnPath(f)) > 0)
-		if measured && !q.isSlowerThanPeers(id) && t.Overloaded() && !otherwiseExplained {
+		if measured && !q.isSlowerThanPeers(id, resource) && t.Overloaded() && !otherwiseExplained {
 			out = append(out, q.newOverload(id, resource, t, onset))
 		}
 	}

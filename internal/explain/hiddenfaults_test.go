@@ -1,0 +1,80 @@
+package explain
+
+import (
+	"testing"
+	"time"
+
+	"tidemark/internal/diagnosis/replicastate"
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/model"
+	"tidemark/internal/placement"
+)
+
+// Each expected situation excuses its own effects, and no fault beside it.
+func TestExpectedBehaviourHidesNoFault(t *testing.T) {
+	stall := func(e *Evidence, seconds float64, offset model.Offset) {
+		e.Nodes[1].Stalled = []report.StalledGroup{{Group: "g", Topic: "t", Client: "c", Seconds: seconds, CommitSeconds: 5,
+			Offset: offset, Lag: 900}}
+	}
+	behindSink := func(seconds float64, offset model.Offset) func(*Evidence) {
+		return func(e *Evidence) {
+			stall(e, seconds, offset)
+			began := e.At.Add(-50 * time.Second)
+			e.Transactions = []BlockingTxn{{
+				OpenTxn:  report.OpenTxn{TxnKey: report.TxnKey{Topic: "t", Start: 800}, Since: began, UsualSeconds: 60},
+				TxnFacts: report.TxnFacts{Owner: &report.TxnOwner{ID: "sink", Started: began, TimeoutMs: 900_000}, Groups: []string{"g"}}}}
+		}
+	}
+	heldOverload := func(e *Evidence) {
+		e.Baselines = []Baseline{{Broker: 1, Resource: OnLink, Since: e.At.Add(-10 * time.Minute), Before: 300 << 10, After: 900 << 10}}
+		e.carries(1, 900, 900, flow(report.Produced, "t", 900, 622))
+	}
+	slowDisk := func(peers int64, peersMs float64) func(*Evidence) {
+		return func(e *Evidence) {
+			e.waits(1, 3, "append")
+			e.carries(1, 300, peers)
+			e.carries(2, 300, peers)
+			e.carries(3, 300, 900, flow(report.Produced, "t", 900, 22))
+			e.Nodes[2].Disks[0].WriteMs, e.Nodes[3].Disks[0].WriteMs = peersMs, 300
+		}
+	}
+	restarted := func(ago time.Duration, copied, written int64, cause replicastate.Cause) func(*Evidence) {
+		return func(e *Evidence) {
+			e.copiesTo(3, copied, written, cause)
+			e.Nodes[3].Started = e.At.Add(-ago)
+		}
+	}
+	const overload, stalled = "OVERLOAD topic t: demand link topic t", "GROUP_STALLED group g: capacity consumer"
+	for name, c := range map[string]struct {
+		state func(*Evidence)
+		want  string
+	}{
+		"a group waits for a sink":           {behindSink(50, 700), ""},
+		"a group has reached a transaction":  {behindSink(600, 800), ""},
+		"a group is stuck far behind a sink": {behindSink(600, 7), stalled},
+		"a group stalls under an overload":   {func(e *Evidence) { e.slowLinkOfLeader(); heldOverload(e); stall(e, 60, 7) }, overload},
+		"a fetcher is stuck after an overload": {func(e *Evidence) {
+			heldOverload(e)
+			e.copiesTo(3, 0, 400, replicastate.CauseNotAdvancing)
+		}, "REPLICAS_BEHIND broker 3"},
+		"a disk slows after an overload": {func(e *Evidence) { slowDisk(300, 0.1)(e); heldOverload(e); e.carries(3, 300, 300) },
+			"FOLLOWER_DISK_SLOW broker 3: capacity disk"},
+		"a disk slows under a load that peers carry": {slowDisk(900, 0.1), "FOLLOWER_DISK_SLOW broker 3: capacity disk"},
+		"the busiest disk slows":                     {slowDisk(500, 0.1), "OVERLOAD topic t: demand disk topic t"},
+		"two disks slow under the same load":         {slowDisk(900, 60), "OVERLOAD topic t: demand disk topic t"},
+		"a rebuild crawls":                           {restarted(50*time.Second, 3, 0, replicastate.CauseNetwork), "NETWORK network 1-3: capacity link"},
+		"the epoch of a restart":                     {restarted(4*time.Second, 0, 0, replicastate.CauseEpochMismatch), "CATCHING_UP broker 3"},
+		"the rate of a restart":                      {restarted(4*time.Second, 0, 0, replicastate.CauseSlowerThanLeader), "CATCHING_UP broker 3"},
+		"the epoch mismatch lasts":                   {restarted(50*time.Second, 0, 0, replicastate.CauseEpochMismatch), "REPLICAS_BEHIND broker 3"},
+		"another broker is in maintenance": {func(e *Evidence) {
+			e.Image.Configs[placement.Resource] = map[string]string{placement.MaintenanceKey(2): "true"}
+			e.copiesTo(3, 0, 400, replicastate.CauseFetchStopped)
+		}, "REPLICAS_BEHIND broker 3"},
+	} {
+		e := observedCluster()
+		c.state(e)
+		if a := Explain(e, Scope{}); rootCauses(a) != c.want {
+			t.Errorf("%s: %s, want %s\n%s", name, rootCauses(a), c.want, lines(a.Findings))
+		}
+	}
+}
