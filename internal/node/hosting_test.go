@@ -25,7 +25,7 @@ func TestHostsNothingInThePlaceOfAnother(t *testing.T) {
 		"this one has the id": {&metadata.Broker{Incarnation: own}, true},
 	} {
 		var deltas []*metadata.Delta
-		h := hosting{hasPlace: l.HasPlace, began: make(chan struct{}), to: []observer.Subscriber{
+		h := hosting{hasPlace: l.HasPlace, isRegistered: l.RegisteredIn, began: make(chan struct{}), to: []observer.Subscriber{
 			func(_ *metadata.Image, d *metadata.Delta) { deltas = append(deltas, d) }}}
 		img := metadata.Empty()
 		if c.first != nil {
@@ -49,5 +49,39 @@ func TestHostsNothingInThePlaceOfAnother(t *testing.T) {
 			t.Errorf("%s: the image after the registration is whole: %t", name, last == nil)
 		}
 		<-h.began
+	}
+}
+
+// A broker whose metadata log lost its end in a power loss sees its previous incarnation register and lead again.
+func TestPreviousIncarnationIsNotReplayed(t *testing.T) {
+	previous, own, successor := model.UUID{15: 7}, model.UUID{15: 8}, model.UUID{15: 9}
+	l := observer.NewLifecycle(observer.LifecycleConfig{Registration: peer.Registration{Broker: 1, Incarnation: own}})
+	var last *metadata.Image
+	h := hosting{hasPlace: l.HasPlace, isRegistered: l.RegisteredIn, began: make(chan struct{}), to: []observer.Subscriber{
+		func(img *metadata.Image, d *metadata.Delta) {
+			if last != nil && d.Base() != last {
+				t.Error("a delta does not begin at the previous image")
+			}
+			last = img
+		}}}
+	before := metadata.Empty()
+	for i, step := range []struct {
+		broker metadata.Broker
+		passed bool
+	}{
+		{metadata.Broker{Incarnation: previous, Fenced: true}, true},
+		{metadata.Broker{Incarnation: previous}, false},
+		{metadata.Broker{Incarnation: previous, Fenced: true}, true},
+		{metadata.Broker{Incarnation: previous}, false},
+		{metadata.Broker{Incarnation: own}, true},
+		{metadata.Broker{Incarnation: successor}, true}, // or it would keep its leaderships
+	} {
+		img := metadata.Empty()
+		img.Brokers[1] = &step.broker
+		h.onMetadata(img, metadata.Between(before, img))
+		if passed := last == img; passed != step.passed {
+			t.Errorf("image %d was passed on: %v, want %v", i, passed, step.passed)
+		}
+		before = img
 	}
 }

@@ -240,6 +240,12 @@ func (l *Lifecycle) HasPlace(img *metadata.Image) bool {
 	return b.InControlledShutdown && !img.Leads(b.ID) // its elections can follow in later batches
 }
 
+// RegisteredIn reports whether img has this process's registration.
+func (l *Lifecycle) RegisteredIn(img *metadata.Image) bool {
+	b := img.Brokers[l.cfg.Registration.Broker]
+	return b != nil && b.Incarnation == l.cfg.Registration.Incarnation
+}
+
 // Published looks at the broker's own registration in a new image. It registers
 // again, in the same incarnation, if the record lacks directories that the
 // finalised metadata.version (3.7-IV2 or later) asks for. A new controller is told at once

@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/record"
 )
 
 // Node is one controller's part in the quorum. All exported methods may be
@@ -185,8 +186,18 @@ func (n *Node) openLogs() (err error) {
 	if n.ml, err = openLog(&n.cfg, st.ckpt); err != nil {
 		return fmt.Errorf("metadata log in %s: %w", n.cfg.Dir, err)
 	}
+	known := n.ml.known
+	err = st.tail(func(b record.Batch, committed bool) error { // a power loss shortens the log, which is not synced
+		if committed {
+			known = max(known, b.NextOffset())
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("WAL in %s: %w", n.cfg.Dir, err)
+	}
 	n.board.update(func(p *posted) {
-		p.known = n.ml.known
+		p.known = known
 		p.withheld = p.withheld || (!p.pinned && st.form.Base != nil && st.ckpt.End == st.form.Base.EndOffset && !st.form.Joining)
 	})
 	a, err := newApplier(n, st.ckpt)

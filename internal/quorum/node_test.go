@@ -379,6 +379,33 @@ func TestOwnPastIsNotThePresent(t *testing.T) {
 	})
 }
 
+// A power loss shortens the log, but the WAL still shows how far it had been committed.
+func TestOwnPastIsNotThePresentAfterPowerLoss(t *testing.T) {
+	bubble(t, 1, func(c *cluster) {
+		c.start(1)
+		l := c.leader()
+		c.propose(l, name(1))
+		was := l.View().LogEnd
+		c.propose(l, name(2)) // syncs the commit index of the first
+		c.disks[1] = c.disks[1].CrashClone(0, 1)
+		l.cancel()
+		l.wg.Wait()
+		n := c.open(1)
+		defer n.Close()
+		if n.ml.known >= was {
+			t.Fatalf("the log has lost nothing: it ends at %d, and before at %d", n.ml.known, was)
+		}
+		if r, err := n.Applied(t.Context(), nil, 0); err != nil || r.End != model.NoOffset {
+			t.Errorf("high watermark %d, although %d was committed: %v", r.End, was, err)
+		}
+		n.Start()
+		c.eventually("the whole log", 5*time.Second, func() bool {
+			r, err := n.Applied(t.Context(), nil, 0)
+			return err == nil && r.End >= was
+		})
+	})
+}
+
 // The broker of the same process gets each image with the step that led to it, waits
 // for the next one, and is told when there will be none.
 func TestAppliedFollowsTheImage(t *testing.T) {
