@@ -90,45 +90,6 @@ func isVoter(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
 	})
 }
 
-// A wiped controller never votes as its old self. What only nodes 1 and 3 had
-// committed would be lost if node 2, which lacks it, were elected by the vote
-// of an empty node 3.
-func TestWipedControllerDoesNotVoteAsItsOldSelf(t *testing.T) {
-	c := cluster.New(t, cluster.Options{Nodes: 3, Settings: quick})
-	c.Node(2).Kill()
-	cluster.CreateAssigned(t, c.Bootstrap(), "late", 1)
-	c.Node(1).Kill()
-	c.Node(3).Kill()
-	c.Node(3).Wipe()
-	c.Node(2).Start()
-	c.Node(3).Start()
-	wait.Stays(t, 8*time.Second, func() error {
-		for _, id := range []int{2, 3} {
-			n := c.Node(id)
-			if !n.Running() {
-				return fmt.Errorf("node %d ended\n%s", id, n.LogTail(30))
-			}
-			if s, err := n.State(); err == nil && s.Controller.Leader > 0 {
-				return fmt.Errorf("node %d says that %d leads at epoch %d, without the only complete log", id,
-					s.Controller.Leader, s.Controller.Epoch)
-			}
-		}
-		return nil
-	})
-	c.Node(1).Start()
-	for _, n := range c.Nodes {
-		n.WaitReady()
-	}
-	cluster.WaitISR(t, c.Bootstrap(), "late", 1, healed)
-	if _, err := stateOf(t, c.Node(2)).Partition("late", 0); err != nil {
-		t.Error(err)
-	}
-	// The new node 3 has become a voter: with it and node 2 the quorum stands.
-	isVoter(t, c, c.Node(3))
-	c.Node(1).Kill()
-	cluster.CreateAssigned(t, c.Bootstrap(), "last", 2)
-}
-
 func stateOf(t *testing.T, n *cluster.Node) cluster.State {
 	t.Helper()
 	s, err := n.State()

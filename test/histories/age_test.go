@@ -69,6 +69,7 @@ func (h *history) age(r *rand.Rand) {
 	h.archive = new(archive)
 	noLongerCompacted := map[string]*string{"retention.ms": new("-1")}
 	in.addTopic(archiveTopic, pick(r, compacted, compacted, noLongerCompacted), [][]segment{h.archive.generate(r)})
+	h.Note("the records of %s begin at offset %d", archiveTopic, h.archive.offsets[0])
 	for f, offsets := range in.checkpoints {
 		h.Must(commitlog.WriteCheckpoint(f.node.Disk.Files(), path.Join(virtual.LogDir, f.name), offsets))
 	}

@@ -2,6 +2,7 @@ package histories
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -107,6 +108,31 @@ func (a *archive) check(h *history) {
 			}
 			if err := fetches.Err(); err != nil {
 				return fmt.Errorf("%d records are left: %w", len(left), err)
+			}
+		}
+		return nil
+	})
+}
+
+// checkReplicas reads the first record from each replica, as a consumer in its rack would.
+func (a *archive) checkReplicas(h *history) {
+	h.Await("fetching the start of "+archiveTopic, func(ctx context.Context) error {
+		topics, err := h.admin.ListTopics(ctx, archiveTopic)
+		if err := errors.Join(err, topics.Error()); err != nil {
+			return err
+		}
+		request, start := kmsg.NewFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		start.PartitionMaxBytes = 1000
+		request.Topics = []kmsg.FetchRequestTopic{
+			{Topic: archiveTopic, TopicID: topics[archiveTopic].ID, Partitions: []kmsg.FetchRequestTopicPartition{start}}}
+		for _, id := range topics[archiveTopic].Partitions[0].Replicas {
+			response, err := request.RequestWith(ctx, h.client.Broker(int(id)))
+			if err != nil {
+				return err
+			}
+			result := response.Topics[0].Partitions[0]
+			if b, _, err := record.Next(result.RecordBatches); err != nil || b.BaseOffset() != a.offsets[0] {
+				return fmt.Errorf("node %d does not return offset %d: %v", id, a.offsets[0], kerr.ErrorForCode(result.ErrorCode))
 			}
 		}
 		return nil

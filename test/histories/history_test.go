@@ -140,6 +140,8 @@ func (h *history) play(round ...action) {
 	h.Must(h.workload.Check(h.Await))
 	if h.archive != nil {
 		h.archive.extend(h)
+		h.archive.check(h)
+		h.archive.checkReplicas(h)
 	}
 	h.Note("--- recovered")
 }
@@ -156,9 +158,6 @@ func (h *history) awaitRecovery() {
 }
 
 func (h *history) finish() {
-	if h.archive != nil {
-		h.archive.check(h)
-	}
 	h.Await("the replicas differ", h.compareReplicas)
 	h.checkProtections()
 	h.T.Log(h.workload.Sent(), "records")

@@ -111,7 +111,7 @@ func recreateTopic(h *history, r *rand.Rand) func() {
 	const name = "temporary"
 	topic := procedures.Topic{Name: name, CleanupPolicy: "delete", Partitions: 1 + r.Int32N(4)}
 	h.createTopic(topic)
-	cl := h.Client(kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit())
+	cl := h.Client(kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.DisableIdempotentWrite())
 	h.Await("using a new topic", func(ctx context.Context) error {
 		err := cl.ProduceSync(ctx, &kgo.Record{Topic: name, Key: []byte(name)}).FirstErr()
 		return errors.Join(err, cl.PollFetches(ctx).Err(), cl.CommitUncommittedOffsets(ctx))

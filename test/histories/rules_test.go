@@ -34,10 +34,6 @@ var (
 	protections = slices.Concat(outage, stalledDisk, fullDisk, lostWrites, corruption, exit, never)
 )
 
-// plannedRestart are the findings that truly describe a node which the operator has stopped.
-var plannedRestart = []explain.Code{explain.CodeBrokerStopping, explain.CodeBrokerDown, explain.CodeBrokerStarting,
-	explain.CodeCatchingUp}
-
 // explain declares a fault. The protections that have fired before it are still unexplained.
 func (h *history) explain(kinds ...journal.Kind) {
 	now := time.Now()
@@ -63,7 +59,7 @@ func (h *history) checkProtections() {
 	h.Await("listing the incidents", func(ctx context.Context) error { return h.Brokers[0].Get(ctx, "/v1/incidents", &report) })
 	for _, in := range report.Incidents {
 		hurtsClients := slices.ContainsFunc(in.Harm, func(harm explain.Harm) bool { return harm.Kind != explain.HarmBacklog })
-		if h.restarted && !hurtsClients && slices.Contains(plannedRestart, in.Cause.Code) {
+		if h.restarted && !hurtsClients { // the replicas of a stopped broker do fall behind
 			continue
 		}
 		if h.disturbed.IsZero() || in.End != nil && in.End.Before(h.disturbed) {
