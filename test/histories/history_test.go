@@ -26,6 +26,7 @@ type history struct {
 	client   *kgo.Client
 	admin    *kadm.Client
 	workload procedures.Workload
+	bookmark int64    // see bookmarks
 	archive  *archive // nil unless the cluster is old
 
 	explained map[journal.Kind]time.Time // since when a fault explains each protection
@@ -120,6 +121,7 @@ func (h *history) partitions() (all []kadm.PartitionDetail) {
 // play lets the actions overlap, ends them, and requires the cluster to recover.
 func (h *history) play(round ...action) {
 	r := newRandom(h.plan.random.Uint64()) // so that a round's timing does not change the later rounds
+	h.advanceBookmarks()
 	var ends []func()
 	for _, a := range round {
 		h.Note("--- %s", a.name)
@@ -138,6 +140,7 @@ func (h *history) play(round ...action) {
 	}
 	h.awaitRecovery()
 	h.Must(h.workload.Check(h.Await))
+	h.checkBookmarks()
 	if h.archive != nil {
 		h.archive.extend(h)
 		h.archive.check(h)
