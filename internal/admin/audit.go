@@ -68,7 +68,7 @@ func (h *Handler) record(a access, w *auditedResponse, r *http.Request) {
 	h.Audit.Add(record)
 }
 
-// peerAudit serves status.PeerAuditPath.
+// peerAudit serves auditsync.ReadPath.
 func (h *Handler) peerAudit(w http.ResponseWriter, r *http.Request, _ Source) {
 	q := r.URL.Query()
 	s, err := spanOf(q, time.Now())

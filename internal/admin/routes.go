@@ -5,6 +5,7 @@ import (
 	"net/http/pprof"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/audit/auditsync"
 	"tidemark/internal/status"
 )
 
@@ -84,7 +85,7 @@ func (h *Handler) routes() []Route {
 		{status.PeerCopyPath, acl.ClusterAction, smallCost, local, h.peerCopy},
 		{status.PeerUsagePath, acl.ClusterAction, reportCost, local, h.peerUsage},
 		{status.PeerCopyLogsPath, acl.ClusterAction, reportCost, local, h.peerCopyLogs},
-		{status.PeerAuditPath, acl.ClusterAction, journalCost, local, h.peerAudit},
+		{auditsync.ReadPath, acl.ClusterAction, journalCost, local, h.peerAudit},
 		{status.PeerLagPath, acl.ClusterAction, smallCost, local, h.peerLag},
 		{status.PeerReplicaPath, acl.ClusterAction, smallCost, local, h.peerReplica},
 	}

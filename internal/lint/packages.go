@@ -20,8 +20,8 @@ var subjects = []subject{
 		"backoff": 2, "environ": 2, "peer": 2, "peer/pool": 2, "wire": 2, "server": 4,
 	}},
 	{"Security", "Authentication, authorization, auditing and redaction", map[string]int{
-		"acl": 1, "mask": 1, "audit": 3, "auth": 4, "auth/authority": 4, "auth/bearer": 4, "auth/dn": 4, "auth/jaas": 4,
-		"auth/keystore": 4, "auth/sasl": 4, "auth/transport": 4,
+		"acl": 1, "mask": 1, "audit": 3, "audit/auditsync": 4, "auth": 4, "auth/authority": 4, "auth/bearer": 4, "auth/dn": 4,
+		"auth/jaas": 4, "auth/keystore": 4, "auth/sasl": 4, "auth/transport": 4,
 	}},
 	{"Cluster metadata", "The metadata log and its images", map[string]int{
 		"metadata": 1, "observer": 3, "quorum": 3,
@@ -56,7 +56,7 @@ var subjects = []subject{
 		"diagnosis/readers": 3, "diagnosis/requestlog": 3, "journal": 3,
 	}},
 	{"Diagnosis", "Collect", map[string]int{
-		"diagnosis/report": 1, "diagnosis/patience": 2, "status": 4,
+		"diagnosis/report": 1, "diagnosis/patience": 2, "diagnosis/incidentstore": 3, "status": 4,
 	}},
 	{"Diagnosis", "Decide", map[string]int{
 		"diagnosis/forecast": 1, "diagnosis/incident": 1, "explain": 1,

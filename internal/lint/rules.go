@@ -11,7 +11,7 @@ import (
 const modulePath = "tidemark"
 
 // rooms are packages whose sub-packages have a layer and edges of their own.
-var rooms = []string{"api", "auth", "budget", "diagnosis", "tier", "mirror", "ops", "share", "txn"}
+var rooms = []string{"api", "audit", "auth", "budget", "diagnosis", "tier", "mirror", "ops", "share", "txn"}
 
 // sameLayer lists, for layers in which packages may import each other, what each may import.
 var sameLayer = map[string][]string{
@@ -52,8 +52,8 @@ var sameLayer = map[string][]string{
 	"auth/jaas": {"auth"}, "auth/bearer": {"auth", "auth/sasl"},
 	"auth/sasl": {"auth"}, "auth/keystore": {"auth"}, "auth/authority": {"auth/keystore"},
 	"auth/transport": {"auth", "auth/keystore", "auth/dn"},
-	"status":         {"api", "server"}, "diagnosis/bundle": {"status"},
-	"admin":             {"auth", "server", "status", "diagnosis/metrics"},
+	"status":         {"api", "audit/auditsync", "server"}, "audit/auditsync": {"api"}, "diagnosis/bundle": {"status"},
+	"admin":             {"audit/auditsync", "auth", "server", "status", "diagnosis/metrics"},
 	"diagnosis/metrics": {"server", "status"}, "diagnosis/history": {"journal"},
 	"backup": {"ops"}, "mirror/metasync": {"ops"}, "mirror/switchover": {"mirror/metasync", "ops", "ops/failback"},
 	"ops/browse": {"ops"}, "ops/failback": {"ops"}, "ops/loadtest": {"ops"}, "ops/migration": {"ops"}, "ops/tierrecovery": {"ops"},

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/audit"
+	"tidemark/internal/audit/auditsync"
 	"tidemark/internal/diagnosis/requestlog"
 	"tidemark/internal/feature"
 	"tidemark/internal/mask"
@@ -44,7 +45,7 @@ func (c *Collector) addAudit(t *Timeline, s Span, peers []model.BrokerID, v Rest
 		wg.Go(func() {
 			q := url.Values{"since": {s.Since.Format(time.RFC3339Nano)}, "topic": {s.Topic}, "own": {fmt.Sprint(i >= fullAuditCopies)},
 				"principal": {s.Audit.Principal}, "operation": {s.Audit.Operation}}
-			if json.Unmarshal(c.others.Get(c.Image(), id, PeerAuditPath+"?"+q.Encode()), &excerpts[i]) != nil {
+			if json.Unmarshal(c.others.Get(c.Image(), id, auditsync.ReadPath+"?"+q.Encode()), &excerpts[i]) != nil {
 				excerpts[i].Missing = []string{fmt.Sprintf("audit records from node %d (not responding, or older than 0.5)", id)}
 			}
 		})

@@ -6,12 +6,10 @@ import (
 	"time"
 
 	"tidemark/internal/audit"
+	"tidemark/internal/audit/auditsync"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
 )
-
-// auditLag is how far apart a node may see a change in the metadata and another node may record its request.
-const auditLag = 30 * time.Second
 
 // addAuditedChanges makes the audit log the source of the suspects' principals, and of the suspects from before this
 // node's startup. The changes that the node saw in the metadata add old values, and cover nodes without an audit log.
@@ -28,7 +26,7 @@ func (c *Collector) fetchControllerAudit(e *explain.Evidence) {
 	if leader == c.o.Node || e.Image.Brokers[leader] != nil || e.Nodes[leader] == nil {
 		return
 	}
-	fetched := time.Unix(0, c.auditFetched.Load())
+	fetched := c.auditSync.Fetched()
 	due := slices.ContainsFunc(slices.Concat(e.Changes, e.Others), func(ch explain.Change) bool { return ch.At.After(fetched) })
 	for _, n := range e.Nodes {
 		due = due || slices.ContainsFunc(n.Denials, func(d report.Denial) bool { return d.Changed.After(fetched) })
@@ -36,7 +34,7 @@ func (c *Collector) fetchControllerAudit(e *explain.Evidence) {
 	if due {
 		ctx, cancel := context.WithTimeout(c.open, time.Second)
 		defer cancel()
-		c.fetchAuditOf(ctx, leader)
+		c.auditSync.FetchFrom(ctx, leader)
 	}
 }
 
@@ -57,10 +55,10 @@ func mergeAudited(e *explain.Evidence, records []audit.Record, started time.Time
 func mergeChanges(seen, audited []explain.Change, started time.Time) []explain.Change {
 	matched := make([]bool, len(audited))
 	for i := range seen {
-		nearest := auditLag
+		nearest := auditsync.Lag
 		for k := range audited {
 			apart := audited[k].At.Sub(seen[i].At).Abs()
-			if apart > auditLag || !isSameChange(&seen[i], &audited[k]) {
+			if apart > auditsync.Lag || !isSameChange(&seen[i], &audited[k]) {
 				continue
 			}
 			matched[k] = true

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
@@ -78,18 +77,10 @@ func (c *Collector) Relay(ctx context.Context, id model.BrokerID, path string) (
 	if at.ApacheBroker {
 		return nil, peer.ErrStatusUnsupported
 	}
-	dial, cancel := context.WithTimeout(ctx, relayDial)
-	defer cancel()
-	conn, err := at.Dial(dial)
+	conn, err := at.Connect(ctx, relayDial, relayWait)
 	if err != nil {
 		return nil, fmt.Errorf("not responding: %w", err)
 	}
 	defer conn.Close()
-	ctx, done := context.WithTimeout(ctx, relayWait)
-	defer done()
-	code, body, err := conn.Status(ctx, path)
-	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("request failed with %d %s: %.200s", code, http.StatusText(code), body)
-	}
-	return body, err
+	return conn.Get(ctx, path)
 }

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/active"
 	"tidemark/internal/audit"
+	"tidemark/internal/audit/auditsync"
 	"tidemark/internal/broker"
 	"tidemark/internal/budget"
 	"tidemark/internal/clockwatch"
@@ -169,8 +170,7 @@ type Collector struct {
 	links             *probe.Links
 	controllers       *probe.Peers // see unservedReports
 	changes           changeLog
-	auditFetched      atomic.Int64 // Unix nanoseconds; see fetchAuditOf
-	auditFetchDue     atomic.Bool
+	auditSync         *auditsync.Replicator
 	advertised        cached[[]report.Advertised]
 	lookups           cached[[]report.Lookup]
 	assignments       history.Assignments
@@ -199,6 +199,7 @@ func New(o Options) *Collector {
 		links: probe.NewLinks(cfg), controllers: probe.NewPeers(cfg), diskSizes: newDiskSizes(o.DirPaths), compared: comparedConfigs(&o)}
 	c.incidents = newIncidents(&o, cfg)
 	c.open, c.stop = context.WithCancel(context.Background())
+	c.auditSync = auditsync.New(c.open, auditsync.Options{Node: o.Node, Started: o.Started, Log: o.Audit, Peers: c.others, Image: c.Image})
 	return c
 }
 
@@ -214,10 +215,11 @@ func (c *Collector) Attach(p Parts) {
 	go c.sample()
 	go c.watchIncidents()
 	if c.o.Audit != nil {
-		c.o.Audit.Connect(auditPeers{c})
-		go c.catchUpAudit(&p)
-		if p.Broker != nil {
-			p.Broker.Observer.Subscribe(c.copySoleController)
+		if p.Broker == nil {
+			c.auditSync.Start(false, nil)
+		} else {
+			c.auditSync.Start(true, p.Broker.Serving)
+			p.Broker.Observer.Subscribe(c.auditSync.CopySoleController)
 		}
 	}
 }
@@ -233,7 +235,7 @@ func (c *Collector) Close() {
 	c.links.Close()
 	c.controllers.Close()
 	c.incidents.peers.Close()
-	c.incidents.files.close()
+	c.incidents.files.Close()
 }
 
 // image is the newest metadata that this node knows.

@@ -4,7 +4,8 @@
 //
 // It is the only part of diagnosis that reaches into the node (Parts). It queries other nodes through package
 // probe, and feeds package history (sampler.go). Itself, it remembers only since when something is wrong
-// (tracker), counts of events (Tally) and the incidents (incidents.go). It decides nothing, and no replication rule reads it.
+// (tracker), counts of events (Tally) and the incidents (incidents.go). Package incidentstore writes those to disk, and
+// package auditsync replicates the audit log. No replication rule reads this package.
 //
 // # Invariants
 //

@@ -13,6 +13,8 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
+	"tidemark/internal/audit/auditsync"
+	"tidemark/internal/diagnosis/probe"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/journal"
 	"tidemark/internal/model"
@@ -56,8 +58,9 @@ func (c *Collector) AnnounceExit(reason error) {
 	var wg sync.WaitGroup
 	for _, at := range c.others.Endpoints(parts.image()) {
 		wg.Go(func() {
-			if conn, err := at.Dial(ctx); err == nil {
-				if _, _, err := conn.Status(ctx, exitPath+"?"+query.Encode()); err == nil { // the node exits regardless
+			if conn, err := at.Connect(ctx, exitTimeoutUntold, exitTimeoutUntold); err == nil {
+				_, err := conn.Get(ctx, exitPath+"?"+query.Encode())
+				if _, rejected := errors.AsType[*probe.StatusError](err); err == nil || rejected { // the node exits regardless
 					time.AfterFunc(time.Until(soon), cancel)
 				}
 				_ = conn.Close()
@@ -70,8 +73,8 @@ func (c *Collector) AnnounceExit(reason error) {
 // WithNodePages adds the paths that only other nodes may request.
 func (c *Collector) WithNodePages(pages api.StatusPages) api.StatusPages {
 	return func(ctx context.Context, caller acl.Caller, path string) (int, []byte) {
-		if encoded, ok := strings.CutPrefix(path, auditCopyPath); ok {
-			return c.receiveAudit(encoded)
+		if encoded, ok := strings.CutPrefix(path, auditsync.CopyPath); ok {
+			return c.auditSync.Receive(encoded)
 		}
 		if encoded, ok := strings.CutPrefix(path, incidentPath); ok {
 			return c.serveIncidents(encoded)

@@ -83,7 +83,7 @@ func (c *Collector) serveIncidents(encoded string) (code int, body []byte) {
 		}
 	})
 	if r.Result != nil {
-		in.files.save(in.snapshot, changed)
+		in.files.Save(in.snapshot, changed)
 	} else if r.Evaluate {
 		in.tick()
 	}
@@ -216,7 +216,7 @@ func (c *Collector) gatherIncidents(fromBrokers bool) (silent []model.BrokerID) 
 				}
 			})
 			if changed {
-				in.files.save(in.snapshot, true)
+				in.files.Save(in.snapshot, true)
 			}
 		})
 	}

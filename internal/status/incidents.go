@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/diagnosis/incident"
+	"tidemark/internal/diagnosis/incidentstore"
 	"tidemark/internal/diagnosis/probe"
 	"tidemark/internal/explain"
 	"tidemark/internal/mask"
@@ -28,7 +29,7 @@ const (
 type incidents struct {
 	// peers are its own, or a user's diagnosis would wait for them and get their cached results.
 	peers    *probe.Peers
-	files    *incidentFiles
+	files    *incidentstore.Store
 	wake     chan struct{}
 	signs    signs
 	gathered cached[[]model.BrokerID] // the nodes that did not respond
@@ -59,7 +60,7 @@ type watchState struct {
 func newIncidents(o *Options, cfg probe.Config) *incidents {
 	in := &incidents{peers: probe.NewPeers(cfg), wake: make(chan struct{}, 1)}
 	in.observer, in.behind = model.NoBroker, true
-	in.files, in.history = openIncidentFiles(o.Env, o.StateDir, o.ClusterID, o.Log)
+	in.files, in.history = incidentstore.Open(o.Env, o.StateDir, o.ClusterID, o.Log)
 	return in
 }
 
@@ -188,7 +189,7 @@ func (c *Collector) evaluateIncidents(parts *Parts) {
 		s.observer, s.evaluated, s.pace, s.blind = c.o.Node, e.At, pace, o.Partial
 		s.plan(ongoing || o.Partial || in.troubled.Load())
 	})
-	in.files.save(in.snapshot, changed)
+	in.files.Save(in.snapshot, changed)
 	if c.publishIncidents(parts, e) && !ongoing {
 		in.update(func(s *watchState) {
 			s.due = s.evaluated.Add(min(s.history.Next, s.pace.Next(true, time.Since(s.changed))))
@@ -237,7 +238,7 @@ func (c *Collector) incidentReport(since time.Time, m *mask.Mask) incident.Repor
 	in.update(func(s *watchState) { q.Watched = time.Now().Before(s.watched) })
 	h := in.snapshot()
 	out := h.Report(q)
-	out.Unknown = slices.Concat(out.Unknown, unknown, in.files.problems())
+	out.Unknown = slices.Concat(out.Unknown, unknown, in.files.Problems())
 	if out.Unknown == nil {
 		out.Unknown = []string{}
 	}

@@ -1,0 +1,113 @@
+package auditsync
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/audit"
+	"tidemark/internal/backoff"
+	"tidemark/internal/diagnosis/probe"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/peer"
+)
+
+// Lag is how far apart a node may see a change in the metadata and another node may record its request.
+const Lag = 30 * time.Second
+
+// Options configure a Replicator.
+type Options struct {
+	Node    model.BrokerID
+	Started time.Time
+	Log     *audit.Log // may be nil if only Receive is called
+	Peers   *probe.Peers
+	Image   func() *metadata.Image // the node's newest metadata
+}
+
+// Replicator implements audit.Peers. It keeps no connection, because changes are rare. Safe for concurrent use.
+type Replicator struct {
+	o        Options
+	open     context.Context
+	isBroker bool         // set by Start
+	fetched  atomic.Int64 // Unix nanoseconds; see Fetched
+	fetchDue atomic.Bool
+}
+
+// New returns a Replicator whose background work ends with ctx.
+func New(ctx context.Context, o Options) *Replicator { return &Replicator{o: o, open: ctx} }
+
+// Start connects the log to the other nodes, and fetches the records that it has missed. A broker fetches them once serving is closed.
+func (r *Replicator) Start(isBroker bool, serving <-chan struct{}) {
+	r.isBroker = isBroker
+	r.o.Log.Connect(r)
+	go r.catchUp(serving)
+}
+
+// Fetched returns the time up to which FetchFrom has copied the records. It is the Unix epoch at first.
+func (r *Replicator) Fetched() time.Time { return time.Unix(0, r.fetched.Load()) }
+
+// FetchFrom copies the new records of a dedicated controller, which sends none to brokers.
+func (r *Replicator) FetchFrom(ctx context.Context, controller model.BrokerID) {
+	now, img := time.Now(), r.o.Image()
+	since := r.o.Started // CatchUp has fetched the earlier ones
+	if fetched := r.fetched.Load(); fetched != 0 {
+		since = time.Unix(0, fetched)
+	}
+	for skip := 0; ; {
+		page, err := r.Page(ctx, controller, since.Add(-Lag), skip)
+		if err != nil && !errors.Is(err, peer.ErrStatusUnsupported) {
+			return
+		}
+		if len(page) == 0 {
+			r.fetched.Store(now.Add(-time.Second).UnixNano()) // a record follows its change
+			return
+		}
+		skip += len(page)
+		r.o.Log.Adopt(slices.DeleteFunc(page, func(rec audit.Record) bool { return img.Brokers[rec.Node] != nil }))
+	}
+}
+
+// CopySoleController subscribes to the observer. A sole dedicated controller has no other controller to keep its copies.
+func (r *Replicator) CopySoleController(img *metadata.Image, d *metadata.Delta) {
+	if d == nil || len(img.Controllers) != 1 {
+		return
+	}
+	for id := range img.Controllers {
+		if img.Brokers[id] != nil || id == r.o.Node || !changesCluster(d) || r.fetchDue.Swap(true) {
+			return
+		}
+		time.AfterFunc(time.Second, func() {
+			r.fetchDue.Store(false)
+			ctx, cancel := context.WithTimeout(r.open, timeout)
+			defer cancel()
+			r.FetchFrom(ctx, id)
+		})
+	}
+}
+
+// changesCluster is false for the deltas of an idle cluster.
+func changesCluster(d *metadata.Delta) bool {
+	changed, deleted := d.Topics()
+	entries := len(changed) + len(deleted) + len(d.ConfigChanges()) + len(d.Features()) + len(d.Brokers())
+	return entries > 0 || d.ACLsChanged() || d.QuotasChanged() || d.ScramChanged()
+}
+
+// catchUp waits until the node knows the other nodes.
+func (r *Replicator) catchUp(serving <-chan struct{}) {
+	if r.isBroker {
+		select {
+		case <-serving:
+		case <-r.open.Done():
+			return
+		}
+	}
+	for delay := backoff.New(time.Second, time.Minute); r.o.Image().MetadataVersion() == 0; {
+		if !delay.Wait(r.open) {
+			return
+		}
+	}
+	r.o.Log.CatchUp()
+}
