@@ -115,10 +115,11 @@ func (w *world) copyAsInHelp() {
 	promised := w.ledger.snapshot()
 	w.read(s, invoices) // waits for the markers of the promised records
 	consumed := w.run(s, "consume %s %s", invoices, strings.ReplaceAll(example[1], `\`, ""))
-	w.note("pipe that into tidemark produce %s --json", name)
-	produce := exec.CommandContext(w.ctx, s.program, "produce", name, "--json", "--bootstrap-server", s.address())
-	produce.Env, produce.Stdin = []string{"HOME=" + w.dir}, strings.NewReader(consumed.stdout)
-	w.must(produce.Run())
+	w.note("pipe that into the next command")
+	w.stdin = strings.NewReader(consumed.stdout)
+	produced := w.try(s, "produce %s --json", name)
+	w.stdin = nil
+	w.must(produced.err)
 	copied := logs{{invoices, 0}: w.read(s, name)[partition{name, 0}]}
 	w.report(w.ledger.checkRecords(copied, promised, invoices)...)
 	w.run(s, "topics delete %s --yes", name)

@@ -60,9 +60,6 @@ func commandLine(s *site, line string) string {
 func (w *world) invoke(s *site, line string, limit time.Duration) output {
 	line = os.Expand(commandLine(s, line), func(name string) string {
 		for _, other := range w.sites {
-			if other.name == name && userOf(line) != "" {
-				return other.securedAddress()
-			}
 			if other.name == name {
 				return other.address()
 			}

@@ -23,8 +23,8 @@ type role struct {
 // mirrorUser is the principal with which the brokers read a source.
 const mirrorUser = "mirror"
 
-// roles follow the sections "Permissions" of mirrors.md, backup.md and tiered-storage.md in docs/reference. The first match applies.
-// The manual has no such table for the other commands, which run as a super user.
+// roles follow the sections "Permissions" of mirrors.md, backup.md and tiered-storage.md in docs/reference, and "Command permissions" of
+// security.md. The first match applies. A command that connects to a cluster cannot run without a role.
 var roles = []role{
 	{"mirror-viewer", regexp.MustCompile(`^mirrors (list|describe) `), "describe", "describe", ""},
 	{"mirror-switcher", regexp.MustCompile(`^mirrors switch `), "alter describe-configs", "delete", "describe"},
@@ -36,9 +36,29 @@ var roles = []role{
 		"alter alter-configs", "create read write alter alter-configs", "read alter-configs"},
 	{"restore-drill", regexp.MustCompile(`^backup drill `), "", "create read write alter-configs delete", "read alter-configs delete"},
 	{"recover", regexp.MustCompile(`^tiered recover `), "alter create", "describe", "read"},
+	{"tier-verifier", regexp.MustCompile(`^tiered verify .*--bootstrap-server`), "", "describe", ""},
+	{"producer", regexp.MustCompile(`^produce `), "", "write", ""},
+	{"consumer", regexp.MustCompile(`^consume `), "", "read", ""},
+	{"topic-creator", regexp.MustCompile(`^topics create `), "", "create describe", ""},
+	{"topic-viewer", regexp.MustCompile(`^topics describe `), "", "describe describe-configs", ""},
+	{"topic-deleter", regexp.MustCompile(`^topics (delete |alter .*--delete-records-before)`), "", "delete", ""},
+	{"partitioner", regexp.MustCompile(`^topics alter .*--partitions`), "", "alter", ""},
+	{"replicator", regexp.MustCompile(`^topics alter .*--replication-factor.*--config`),
+		"alter alter-configs", "describe alter-configs", ""},
+	{"topic-configurer", regexp.MustCompile(`^(topics alter|tiered disable) `), "", "describe alter-configs", ""},
+	{"group-configurer", regexp.MustCompile(`^config set --group `), "", "", "alter-configs"},
+	{"group-resetter", regexp.MustCompile(`^groups reset-offsets `), "", "read", "read"},
+	{"group-deleter", regexp.MustCompile(`^groups delete `), "", "describe", "delete"},
+	{"cluster-configurer", regexp.MustCompile(`^config set --cluster tidemark\.placement\.`), "alter alter-configs", "", ""},
+	{"placer", regexp.MustCompile(`^(reassign apply|rebalance|brokers (maintenance|decommission)) `),
+		"alter alter-configs", "describe describe-configs", ""},
+	{"elector", regexp.MustCompile(`^elect `), "alter", "describe", ""},
+	{"cluster-operator", regexp.MustCompile(`^((acls|users) (add|delete)|quorum (add|remove)) `), "alter", "", ""},
+	{"cluster-viewer", regexp.MustCompile(`^(quorum|reassign) status\b`), "describe", "", ""},
+	{"explainer", regexp.MustCompile(`^explain `), "describe describe-configs", "describe describe-configs", "describe"},
 }
 
-// userOf returns the principal that runs a command, or "" for the super user.
+// userOf returns the principal that runs a command, or "" if it has no role.
 func userOf(line string) string {
 	for _, r := range roles {
 		if r.commands.MatchString(line) {
@@ -106,6 +126,7 @@ func (w *world) grantRoles(s *site) {
 		allow(r.user, r.groups, kmsg.ACLResourceTypeGroup, "*")
 	}
 	allow("recover", "read write", kmsg.ACLResourceTypeTopic, "__remote_log_metadata")
+	allow("tier-verifier", "read", kmsg.ACLResourceTypeTopic, "__remote_log_metadata")
 	pattern = kmsg.ACLResourcePatternTypePrefixed
 	for _, prefix := range append(slices.Clone(topics), takenPrefix) {
 		allow(mirrorUser, "read describe-configs", kmsg.ACLResourceTypeTopic, prefix)

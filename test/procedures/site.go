@@ -62,8 +62,8 @@ func (w *world) savepoint() savepoint {
 	return savepoint{w.ledger.snapshot(), slices.Clone(w.granted)}
 }
 
-// settings secure the applications' listener and shorten the intervals that a run waits for. Nodes, and commands
-// without a role, use the other listeners, as a super user.
+// settings secure the applications' listener and shorten the intervals that a run waits for. Only the nodes
+// use the other listeners, as super users.
 func (s *site) settings() []string {
 	users := append(toolUsers(), adminUser, applicationUser)
 	for i := range standingGrants + stepsMax {
@@ -141,17 +141,8 @@ func (s *site) voters() []*cluster.Node {
 	return slices.DeleteFunc(slices.Clone(s.members), func(n *cluster.Node) bool { return n.Control == 0 || n == s.nonVoter })
 }
 
-// address lists the first three brokers, which are never decommissioned.
+// address lists the SASL listeners of the first three brokers, which are never decommissioned.
 func (s *site) address() string {
-	var addresses []string
-	for _, n := range s.Nodes[:replicas] {
-		addresses = append(addresses, n.Addr())
-	}
-	return strings.Join(addresses, ",")
-}
-
-// securedAddress is address for the listener with SASL.
-func (s *site) securedAddress() string {
 	var addresses []string
 	for _, n := range s.Nodes[:replicas] {
 		addresses = append(addresses, cluster.Loopback(n.External))

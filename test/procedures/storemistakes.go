@@ -255,8 +255,8 @@ func (w *world) runClone() {
 	}
 	cleanUp := pick(w.random, []string{"topics delete " + orders, "topics alter " + orders + " --config retention.ms=1000"})
 	done := filepath.Join(w.dir, fmt.Sprint("cleaned-", w.steps))
-	script += fmt.Sprintf("until %q %s --yes --bootstrap-server %s; do sleep 1; done\ntouch %q\nwait",
-		s.program, cleanUp, s.address(), done)
+	script += fmt.Sprintf("until %q %s --yes --bootstrap-server %s --command-config %q; do sleep 1; done\ntouch %q\nwait",
+		s.program, cleanUp, s.address(), filepath.Join(w.dir, userOf(cleanUp)+".properties"), done)
 	w.note("start the copies in a network of their own, and run there: tidemark %s", cleanUp)
 	clone := isolatedShell(script)
 	w.must(clone.Start())
