@@ -28,7 +28,7 @@ func MirrorConcerns(r report.MirrorReadiness) (all []MirrorConcern) {
 	switch r.Visibility {
 	case report.VisibilityDenied:
 		all = append(all, MirrorConcern{"It is unknown whether the source has topics, groups or SCRAM users that the mirror cannot see",
-			"In the source, allow the mirror's principal DESCRIBE on the cluster."})
+			"In the source, allow the mirror's principal DESCRIBE on the cluster and on all selected groups."})
 	case report.VisibilityFailed:
 		all = append(all, MirrorConcern{"It is unknown whether the source's ACLs hide topics from the mirror",
 			"Check that every broker of the source responds to DescribeAcls and DescribeLogDirs."})

@@ -121,6 +121,50 @@ func TestHiddenGroupStopsASwitch(t *testing.T) {
 	west.wantOffset("billing", "orders", 1)
 }
 
+// The failover needs the warning most when the source can no longer be queried.
+func TestUnreadableGroupOutlastsTheSource(t *testing.T) {
+	level.Long(t)
+	p := startNarrowMirror(t, entry(acl.Allow, "mirror", acl.Describe, acl.Cluster, acl.ClusterName))
+	east, west := p.east, p.west
+	east.commit("billing", "orders", 1)
+	east.commit("billing\teu", "orders", 1)
+	west.await("dr", "both groups", func(m *report.Mirror) bool { return len(m.Sync.Problems) == 2 })
+
+	west.addOperator("orders", "other")
+	limited := &site{T: t, flags: []string{"--bootstrap-server", west.c.ExternalBootstrap(),
+		"--command-config", p.clientFile("operator", "operator")}}
+	for _, line := range []string{"describe dr -o json", "verify dr", "promote dr --dry-run", "failover dr --dry-run"} {
+		out := limited.output(strings.Fields("mirrors " + line)...)
+		west.wantText(out, "[hidden-")
+		west.wantHidden(out, "billing")
+	}
+
+	east.kill()
+	west.await("dr", "the loss of the source", func(m *report.Mirror) bool {
+		return len(m.Sync.Problems) > 0 && m.Sync.Problems[0].Step == "source"
+	})
+	west.wantText(west.output("mirrors", "failover", "dr", "--yes"), "Not copied: group billing:")
+}
+
+// Nothing that is hidden from this mirror still needs a copy.
+func TestHarmlessChangesDoNotStopASwitch(t *testing.T) {
+	level.Long(t)
+	p := startNarrowMirror(t, entry(acl.Allow, "mirror", acl.Describe, acl.Cluster, acl.ClusterName),
+		entry(acl.Allow, "mirror", acl.Describe, acl.Group, "*"), entry(acl.Allow, "mirror", acl.Read, acl.Topic, "orders-new"),
+		entry(acl.Allow, "mirror", acl.DescribeConfigs, acl.Topic, "orders-new"))
+	east, west := p.east, p.west
+	for _, topic := range []string{"orders-old", "orders-test", "payments"} {
+		east.create(topic, 1)
+		east.commit("reads-"+topic, topic, 0)
+	}
+	west.awaitPage("/v1/explain", "cannot copy 1 selected topic")
+	east.create("orders-new", 1)
+	east.produce("orders-new", 0, "new")
+	east.output("topics", "delete", "orders-old", "--yes")
+	west.mirrors("switch", "dr", "--source", east.addr, "--yes")
+	west.wantValues("orders-new", "new")
+}
+
 // The standby hides a topic from the mirror that would copy it back.
 func TestReverseMirrorLacksAnACL(t *testing.T) {
 	level.Long(t)

@@ -223,8 +223,10 @@ func (s *Service) checkGroupsAndACLs(ctx context.Context, source *ops.Admin, c o
 	}
 	defer local.Close()
 	var ready readiness
-	ready.check(ctx, source, local, catalog, selection, followingTopics(s.cfg.Image(), c.Mirror))
-	out.Readiness = &ready.MirrorReadiness
+	if !c.Reverse { // a switch does not use this result, and fails if the request times out
+		ready.check(ctx, source, local, catalog, selection, followingTopics(s.cfg.Image(), c.Mirror))
+		out.Readiness = &ready.MirrorReadiness
+	}
 	if users := ready.MissingUsers; len(users) > 0 {
 		out.Warnings = append(out.Warnings, "SCRAM credentials cannot be copied; create these users here: "+strings.Join(users, ", "))
 	}

@@ -40,6 +40,7 @@ func (r *round) syncOffsets(ctx context.Context) (selected []string) {
 	defer func() {
 		ofOffsets := func(p report.MirrorProblem) bool { return p.Step == "offsets" }
 		r.offsetsCurrent = !slices.ContainsFunc(r.status.Problems[before:], ofOffsets)
+		r.rememberDeniedGroups(r.status.Problems[before:])
 	}()
 	listed, err := r.source.GroupListing(ctx)
 	if err != nil { // the other coordinators' groups are still copied

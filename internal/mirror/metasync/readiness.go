@@ -20,13 +20,35 @@ type readiness struct {
 	report.MirrorReadiness
 	hidden []string // sorted; the source hides these names, so they are never reported
 	topics []string // whose configs were compared
+	// deniedGroups are the problems of the groups whose offsets the mirror may not copy, by group.
+	deniedGroups map[string]report.MirrorProblem
 }
 
 // checkReadiness runs with the sync of the configs, and when the topics have changed. A promotion does not wait for it.
 func (r *round) checkReadiness(ctx context.Context, due bool) {
+	if r.mirror.Switch != "" && r.readiness.Visibility != "" { // a slow broker would prolong the time without writes
+		return
+	}
 	topics := followingTopics(r.img, r.name)
 	if len(r.drained) == 0 && (due || !slices.Equal(topics, r.readiness.topics)) {
 		r.readiness.check(ctx, r.source, r.local, r.catalog, r.selection, topics)
+	}
+}
+
+// rememberDeniedGroups shortens the list only after a round without other failures, because the source may just have been lost.
+func (r *round) rememberDeniedGroups(problems []report.MirrorProblem) {
+	otherFailure := func(p report.MirrorProblem) bool { return r.denied[p.Group] != p }
+	if len(r.denied) >= len(r.readiness.deniedGroups) || !slices.ContainsFunc(problems, otherFailure) {
+		r.readiness.deniedGroups = r.denied
+	}
+}
+
+// reportDeniedGroups keeps the groups in the failover's plan while the source is unreachable.
+func (r *round) reportDeniedGroups() {
+	for _, group := range slices.Sorted(maps.Keys(r.readiness.deniedGroups)) {
+		if r.selection.groups.selects(group) {
+			r.status.Problems = append(r.status.Problems, r.readiness.deniedGroups[group])
+		}
 	}
 }
 

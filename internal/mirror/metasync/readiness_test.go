@@ -36,6 +36,16 @@ func TestHiddenTopicsAreCounted(t *testing.T) {
 	want(0, report.VisibilityDenied)
 }
 
+func TestSwitchDoesNotWaitForTheCheck(t *testing.T) {
+	s := newStory(t)
+	s.topic("orders", mirror.Mirroring, 1)
+	s.round()
+	s.mirror.Switch, s.source.denied[kmsg.DescribeLogDirs] = "begun", true
+	if got := s.round().Coverage.Visibility; got != report.VisibilityChecked {
+		t.Errorf("the check has run again, with the result %s", got)
+	}
+}
+
 func TestWeakerConfigs(t *testing.T) {
 	entries := func(text string) (all []ops.ConfigEntry) {
 		for _, pair := range strings.Fields(text) {

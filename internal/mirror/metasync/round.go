@@ -30,6 +30,8 @@ type round struct {
 	drained []string
 	// unrelated are the groups that are known to have no offset in them.
 	unrelated map[string]bool
+	// denied are the problems of the groups for which an ACL is missing, by group.
+	denied map[string]report.MirrorProblem
 
 	selection selection
 	catalog   ops.Catalog // of the source
@@ -50,6 +52,7 @@ func (w *worker) newRound() (r *round, exists bool) {
 	r = &round{worker: w, began: w.now(), img: w.cfg.Image(), topics: map[string]mirror.Topic{}, followed: map[string]bool{}}
 	r.mirror, exists = mirror.Lookup(r.img, w.name)
 	r.statuses, r.unrelated = map[partition]mirror.Status{}, map[string]bool{}
+	r.denied = map[string]report.MirrorProblem{}
 	for _, name := range mirror.Topics(r.img, w.name) {
 		r.topics[name], _ = mirror.TopicOf(r.img, name)
 	}
@@ -104,7 +107,11 @@ func (r *round) partitions(topic string) (all []partition) {
 }
 
 func (r *round) fail(step, topic, group string, err error) {
-	r.status.Problems = append(r.status.Problems, problem(step, topic, group, err))
+	p := problem(step, topic, group, err)
+	r.status.Problems = append(r.status.Problems, p)
+	if group != "" && isDenied(err) {
+		r.denied[p.Group] = p
+	}
 }
 
 func (r *round) run(ctx context.Context) {
@@ -140,6 +147,7 @@ func (r *round) run(ctx context.Context) {
 		r.disconnect() // the credentials may have been replaced
 		if follows {   // else the source may be gone for good
 			r.fail("source", "", "", err)
+			r.reportDeniedGroups()
 		}
 		return
 	}

@@ -140,6 +140,10 @@ func TestProblemOmitsNames(t *testing.T) {
 	if p.String() != "group secret: requires DESCRIBE on the group" {
 		t.Errorf("got %q", p)
 	}
+	denied := &ops.AuthorizationError{Operation: acl.Describe, Resource: acl.Resource{Type: acl.Group, Name: "secret\n1"}}
+	if p := problem("offsets", "", denied.Resource.Name, denied); p.Message != "requires DESCRIBE on the group" {
+		t.Errorf("got %q", p.Message)
+	}
 }
 
 func TestCompactedTopicsAreNotTiered(t *testing.T) {

@@ -284,9 +284,12 @@ func bounded[T any](list []T) []T { return list[:min(len(list), report.MaxMirror
 func problem(step, topic, group string, err error) report.MirrorProblem {
 	text := err.Error()
 	for kind, name := range map[string]string{"topic": topic, "group": group} {
-		if name != "" {
-			text = strings.ReplaceAll(text, kind+" "+name+": ", "")
-			text = strings.ReplaceAll(text, kind+" "+name, "the "+kind)
+		if name == "" {
+			continue
+		}
+		for _, written := range slices.Compact([]string{name, legible.Line(name)}) {
+			text = strings.ReplaceAll(text, kind+" "+written+": ", "")
+			text = strings.ReplaceAll(text, kind+" "+written, "the "+kind)
 		}
 	}
 	return report.MirrorProblem{Step: step, Topic: clip(topic), Group: clip(group), Message: clip(text)}
