@@ -80,7 +80,7 @@ func (w *world) logf(format string, args ...any) {
 
 func (w *world) failf(format string, args ...any) {
 	w.t.Helper()
-	w.t.Fatalf("%s\ngo test ./internal/sim/mirrors -seed=%d -v", fmt.Sprintf(format, args...), w.seed)
+	w.t.Fatalf("%s\ngo test ./internal/sim/mirrors -run . -seed=%d -v", fmt.Sprintf(format, args...), w.seed)
 }
 
 func (w *world) must(err error) {
