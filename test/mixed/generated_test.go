@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -21,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/ops"
+	"tidemark/internal/record"
 	"tidemark/internal/status"
 	"tidemark/test/cluster"
 	"tidemark/test/level"
@@ -52,6 +54,7 @@ func TestGeneratedKafkaHistories(t *testing.T) {
 	cluster.Run(t, "", "migrate", "prepare", "--yes", "--bootstrap-server", x.c.Bootstrap())
 	x.writeHistories()
 	x.each("read Apache Kafka", x.recordServed)
+	x.wantForgottenGaps()
 
 	for _, n := range slices.Backward(x.c.Nodes) {
 		x.stopKafka(n.ID, n.ID == 3 || n.ID == 1 && x.rng.IntN(2) == 0)
@@ -146,6 +149,33 @@ func (x *generatedCluster) writeHistories() {
 	}
 	x.each("finish", (*generatedTopic).finish)
 	x.waitInSync()
+}
+
+// wantForgottenGaps checks that Kafka has left segments that end in a gap, in topics that are no longer compacted.
+func (x *generatedCluster) wantForgottenGaps() {
+	gaps := 0
+	for _, g := range x.topics {
+		if g.policy != "delete" {
+			continue
+		}
+		for _, id := range g.replicas {
+			dir := filepath.Join(x.c.Node(int(id)).Dir, g.name+"-0")
+			names, _ := filepath.Glob(filepath.Join(dir, "*.log")) // the pattern is valid
+			for i := range len(names) - 1 {
+				var last record.Batch
+				content, _ := os.ReadFile(names[i]) // retention may have deleted it
+				for b, rest, err := record.Next(content); err == nil; b, rest, err = record.Next(rest) {
+					last = b
+				}
+				if last != nil && segmentPath(dir, int64(last.NextOffset())) != names[i+1] {
+					gaps++
+				}
+			}
+		}
+	}
+	if x.t.Logf("%d segments end in a gap", gaps); gaps == 0 {
+		x.t.Error("the histories lack a formerly compacted log")
+	}
 }
 
 func (x *generatedCluster) stopKafka(id int, kill bool) {

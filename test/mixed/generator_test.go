@@ -32,6 +32,7 @@ type generatedTopic struct {
 	replicas []int32
 	clock    time.Time // of the records, which rolls the segments
 	offsets  []int64   // of the acknowledged records
+	large    int       // records yet to write that fill half a segment
 	openTxn  *kgo.Client
 	steps    []string
 
@@ -70,10 +71,9 @@ func newGeneratedTopic(t *testing.T, c *cluster.Cluster, admin *kadm.Client, see
 		}
 	}
 	g.note("%s on %v with the segments %v", g.policy, g.replicas, bases)
-	// A small index keeps the cleaner from merging all segments into one. Kafka's followers fail if a fetch overfills it.
-	index := pick(rng, [2]string{"36", "1000000"}, [2]string{"60", "1000000"}, [2]string{"4096", "200"})
+	g.large = pick(rng, 0, 4, 4)
 	create(t, g.bootstrap, g.name, map[string]string{"cleanup.policy": g.policy, "segment.ms": "600000",
-		"segment.index.bytes": index[0], "index.interval.bytes": index[1]}, g.replicas)
+		"segment.bytes": "1048576", "index.interval.bytes": pick(rng, "200", "4096")}, g.replicas)
 	g.producer = cluster.Client(t, g.bootstrap, g.codec, kgo.UnknownTopicRetries(-1))
 	t.Cleanup(g.producer.Close)
 	return g
@@ -95,7 +95,18 @@ func (g *generatedTopic) step() error {
 	return pick(g.rng, g.write, g.transact, g.transact, g.changePolicy, g.deleteRecords, g.reassign, g.reassign)()
 }
 
-func (g *generatedTopic) write() error { return g.send(g.producer, g.drawBatches()) }
+// write begins with a large record that stays, or the cleaner would merge all segments into one.
+func (g *generatedTopic) write() error {
+	var batches [][]*kgo.Record
+	if g.large > 0 {
+		g.large--
+		padding := make([]byte, 530_000)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(padding) // never fails
+		batches = append(batches, []*kgo.Record{{Topic: g.name, Key: fmt.Append(nil, "large-", g.large), Value: []byte("v"),
+			Headers: []kgo.RecordHeader{{Key: "padding", Value: padding}}, Timestamp: g.clock}})
+	}
+	return g.send(g.producer, append(batches, g.drawBatches()...))
+}
 
 // drawBatches repeats most keys. Some values are tombstones, and some timestamps are out of order.
 func (g *generatedTopic) drawBatches() [][]*kgo.Record {
