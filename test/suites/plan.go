@@ -137,7 +137,6 @@ func (tr *tree) integration() []*suite {
 		[]*suite{
 			{name: "lint/staticcheck", lane: background, env: toolEnv, command: []string{"scripts/staticcheck"}},
 			crossCompile("arm64"),
-			crossCompile("amd64"),
 			{name: "macos/fallbacks", command: []string{"scripts/portable", "test"}},
 			{name: "simulator/cluster", lane: background, tests: tr.inPackage(simulator), flags: []string{"-seeds=2000"}},
 			{name: "simulator/mirrors", lane: background, tests: tr.inPackage(mirrorSimulator)},
@@ -179,6 +178,12 @@ func (tr *tree) long() []*suite {
 		if s.is("incidents") { // their applications measure delays
 			s.lane = alone
 		}
+		if s.name == "histories/TestHistories" { // it uses every core
+			s.lane = alone
+		}
+		if s.name == "histories/TestEightIdleDays" {
+			s.lane, s.flags = background, []string{"-test.timeout=10h"}
+		}
 		if s.is("kubernetes") { // each starts a whole Kubernetes cluster
 			s.lane = alone
 		}
@@ -191,6 +196,7 @@ func (tr *tree) long() []*suite {
 		env: []string{longForm, "TIDEMARK_KAFKA=3.9.1"}, flags: []string{"-test.run=^TestLiveMigration$/combined"},
 		repeats: "the oldest Kafka release to migrate from"})
 	all = append(all, tr.raced(func(t test) bool { return !tr.isRaced(t) })...)
+	all = append(all, crossCompile("amd64")) // the same source files as arm64
 	for i := range 4 {
 		all = append(all, &suite{name: fmt.Sprint("simulator/", i+1), lane: background, repeats: "more seeds",
 			tests: tr.inPackage(simulator),
