@@ -50,9 +50,9 @@ func (r *repairs) wakeSetAside() {
 func (r *repairs) restoreNext(h *hosted) (appended bool) {
 	at, follows := h.P.FollowPosition()
 	if follows {
-		batches, err := h.P.Restorable(at.LogEnd)
-		if batches != nil {
-			err = r.restore(h, at, batches)
+		former, err := h.P.Restorable(at.LogEnd, h.repair.progress().State == recovery.Stalled)
+		if former.Batches != nil {
+			err = r.restore(h, at, former)
 			appended = h.P.LogEnd() > at.LogEnd
 		}
 		if err != nil {
@@ -68,7 +68,7 @@ func (r *repairs) restoreNext(h *hosted) (appended bool) {
 }
 
 // restore writes as a fetcher would, so that metadata does not wait for the disk.
-func (r *repairs) restore(h *hosted, at partition.FollowPosition, batches []byte) error {
+func (r *repairs) restore(h *hosted, at partition.FollowPosition, former partition.Former) error {
 	if !r.pauseFetcher(h) {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (r *repairs) restore(h *hosted, at partition.FollowPosition, batches []byte
 		return nil
 	}
 	defer h.fetchWrite.Unlock()
-	err := h.P.Restore(at, batches)
+	err := h.P.Restore(at, former)
 	perform(h.P)
 	return err
 }

@@ -170,7 +170,7 @@ func (ld *loader) tidy() error {
 			if strings.HasPrefix(e.Name, oldLogDir) {
 				ld.hasOldLog.Store(true)
 			}
-			if err := ld.loadPreRepair(e.Name); err != nil {
+			if err := ld.loadPreRepair(e.Name, nil); err != nil {
 				return err
 			}
 			continue

@@ -24,6 +24,7 @@ type preRepairSegment struct {
 	dir        string // relative to the log's
 	base, next model.Offset
 	epochs     []EpochEntry             // of the log that it was part of
+	former     *formerLog               // nil if unknown
 	resume     atomic.Pointer[resumeAt] // where the last search ended
 }
 
@@ -38,7 +39,7 @@ func (l *Log) prepareRepair() (move func([]*segment) error, err error) {
 	for slices.ContainsFunc(l.preRepairSegments(), func(s *preRepairSegment) bool { return s.dir == name }) {
 		name = preRepairPrefix + "0" + name[len(preRepairPrefix):] // the same offset under another name
 	}
-	dir := l.file(name)
+	dir, former := l.file(name), l.describeFormer()
 	if err := l.fs.MkdirAll(dir); err != nil {
 		return nil, err
 	}
@@ -53,12 +54,12 @@ func (l *Log) prepareRepair() (move func([]*segment) error, err error) {
 		if err := l.moveSegments(segments, dir); err != nil {
 			return err
 		}
-		return l.loadPreRepair(name)
+		return l.loadPreRepair(name, former)
 	}, nil
 }
 
 // loadPreRepair lists the segments in a subdirectory, if it is one of a repair.
-func (l *Log) loadPreRepair(dir string) error {
+func (l *Log) loadPreRepair(dir string, former *formerLog) error {
 	digits, ok := strings.CutPrefix(dir, preRepairPrefix)
 	end, err := strconv.ParseInt(digits, 10, 64)
 	if !ok || err != nil {
@@ -76,7 +77,7 @@ func (l *Log) loadPreRepair(dir string) error {
 	next := model.Offset(end)
 	for _, name := range slices.Backward(names) {
 		if base, suffix, ok := parseSegmentName(name); ok && suffix == logSuffix {
-			found, next = append(found, &preRepairSegment{dir: dir, base: base, next: next, epochs: epochs.entries()}), base
+			found, next = append(found, &preRepairSegment{dir: dir, base: base, next: next, epochs: epochs.entries(), former: former}), base
 		}
 	}
 	slices.Reverse(found)
@@ -113,7 +114,8 @@ func (l *Log) TrimPreRepair(caughtUp func() bool) error {
 		}
 		// The epochs differ if the partial copy won an unclean election. These may then be the only copies.
 		refetched := s.next <= end && l.epochs.at(s.next-1) == epochAt(s.epochs, s.next-1)
-		if all || refetched || s.next <= l.LogStart() || gone[s.dir] {
+		// A rebuild that starts over deletes its partial copy.
+		if all || refetched && !l.HasOldLog() || s.next <= l.LogStart() || gone[s.dir] {
 			replaced = append(replaced, s)
 		}
 	}
@@ -132,17 +134,17 @@ func (l *Log) TrimPreRepair(caughtUp func() bool) error {
 }
 
 func (l *Log) removePreRepair(replaced []*preRepairSegment) error {
-	dirs := map[string]bool{}
+	dirs := map[string]*formerLog{}
 	for _, s := range replaced {
-		dirs[s.dir] = true
+		dirs[s.dir] = s.former
 		for _, suffix := range segmentSuffixes {
 			if err := removeIfThere(l.fs, l.file(s.file(suffix))); err != nil {
 				return err
 			}
 		}
 	}
-	for dir := range dirs {
-		if err := l.loadPreRepair(dir); err != nil {
+	for dir, former := range dirs {
+		if err := l.loadPreRepair(dir, former); err != nil {
 			return err
 		}
 	}

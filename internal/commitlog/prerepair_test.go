@@ -128,3 +128,57 @@ func TestPowerLossDuringARepairKeepsEveryRecord(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairKeepsItsSegmentsDuringARebuild(t *testing.T) {
+	l, _, _ := recordedLog(t)
+	must2(l.Truncate(30, KeepForRepair))
+	must(t, l.Restart(30, KeepForRebuild))
+	must2(l.Append(tenAt(30)))
+	wantPreRepair(t, l, false, 30)
+	wantPreRepair(t, l, true)
+}
+
+func TestReadCompactedPreRepair(t *testing.T) {
+	second := func(l *Log) string { return l.path(l.segments()[1].base, logSuffix) }
+	flip := func(at int) func(*Log) error {
+		return func(l *Log) error {
+			b := must2(vfs.ReadFile(l.fs, second(l)))
+			b[at] ^= 1
+			return vfs.WriteFileAtomic(l.fs, second(l), b)
+		}
+	}
+	intact := func(*Log) error { return nil }
+	for name, c := range map[string]struct {
+		fault         func(*Log) error
+		cleaned, want model.Offset
+	}{
+		"intact":             {intact, 100, 110},
+		"an unexplained gap": {intact, 99, 70},
+		"corrupt":            {flip(70), 100, 30},
+		"corrupt epoch":      {flip(15), 100, 30},
+		"shortened":          {func(l *Log) error { return vfs.WriteFileAtomic(l.fs, second(l), tenAt(40)) }, 100, 30},
+		"removed":            {func(l *Log) error { return l.fs.Remove(second(l)) }, 100, 0},
+	} {
+		o := memOptions(newMem(t))
+		o.Config.SegmentBytes = 1 << 20
+		l := open(t, o)
+		for i := range model.Offset(6) {
+			if must2(l.Append(tenAt(20 * i))); i%2 == 1 {
+				must(t, l.Roll())
+			}
+		}
+		l.compaction.Store(&model.Compaction{Cleaned: c.cleaned})
+		must(t, c.fault(l))
+		must(t, l.Restart(0, KeepForRepair))
+		for range 6 {
+			batches, _, err := l.ReadCompactedPreRepair(l.End())
+			if must(t, err); batches != nil {
+				must2(l.Append(batches))
+			}
+			must(t, l.TrimPreRepair(func() bool { return false }))
+		}
+		if l.End() != c.want {
+			t.Errorf("%s: restored up to %d, want %d", name, l.End(), c.want)
+		}
+	}
+}

@@ -32,11 +32,16 @@ func (l *Log) ReadPreRepair(end, limit model.Offset) (batches []byte, err error)
 			batches, limit = found, record.Batch(found).BaseOffset()
 		}
 	}
-	latest, _ := l.epochs.latest()
-	if b := record.Batch(batches); b != nil && !b.Legacy() && b.LeaderEpoch() < latest.Epoch {
-		return nil, nil // this replica has led without them since it started, after an unclean election
+	if batches != nil && l.hasLedWithout(batches) {
+		return nil, nil
 	}
 	return batches, nil
+}
+
+// hasLedWithout reports whether an unclean election has chosen this replica since it set b aside.
+func (l *Log) hasLedWithout(b record.Batch) bool {
+	latest, _ := l.epochs.latest()
+	return !b.Legacy() && b.LeaderEpoch() < latest.Epoch
 }
 
 // continues reports whether the segment's log had not diverged from one that ends at end with that epoch.
@@ -88,6 +93,9 @@ func (l *Log) readPreRepair(s *preRepairSegment, from, limit model.Offset) (batc
 // isOriginal checks what the checksum does not show. A batch that compaction has rewritten may lack the tombstone of
 // a record that the leader has sent.
 func (s *preRepairSegment) isOriginal(b record.Batch) bool {
-	sameEpoch := b.Legacy() || b.LeaderEpoch() == epochAt(s.epochs, b.BaseOffset())
-	return sameEpoch && model.Offset(b.Count()) == b.NextOffset()-b.BaseOffset()
+	return s.hasEpochOf(b) && model.Offset(b.Count()) == b.NextOffset()-b.BaseOffset()
+}
+
+func (s *preRepairSegment) hasEpochOf(b record.Batch) bool {
+	return b.Legacy() || b.LeaderEpoch() == epochAt(s.epochs, b.BaseOffset())
 }

@@ -32,6 +32,10 @@ func (p *Partition) Refetch(epoch model.LeaderEpoch, base model.Offset) error {
 	if err := p.followsUnder(epoch); err != nil {
 		return err
 	}
+	// The truncation lowers the cleaner's checkpoint. Without it, the rest of the log would seem to have missed tombstones.
+	if err := p.log.UpdateCompaction(func(model.Compaction) model.Compaction { return p.log.Compaction() }); err != nil {
+		return p.writeFailed(err)
+	}
 	p.caughtUp.Store(false)
 	p.restoredTo.Store(0)
 	if base > p.log.Start() {

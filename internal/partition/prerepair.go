@@ -7,14 +7,43 @@ import (
 
 	"tidemark/internal/model"
 	"tidemark/internal/record"
+	"tidemark/internal/replica"
 )
 
 // A follower takes the records that its leader cannot supply from the segments that Refetch has kept. That gives it a prefix
 // of its former log, which the leader's epochs validate in the next fetch like any other.
 
-// Restorable returns the records from before a repair that continue the log at end, or nil. It may wait for the disk.
-func (p *Partition) Restorable(end model.Offset) ([]byte, error) {
-	return p.restorableBelow(end, end+1)
+// Former is a run of batches from before a repair.
+type Former struct {
+	Batches    []byte
+	compaction model.Compaction // zero if compaction has removed nothing from the run
+}
+
+// Restorable returns the records from before a repair that continue the log at end, if any. It may wait for the disk.
+// Compacted ones are the last resort, because a leader that has compacted further may then cause a rebuild.
+func (p *Partition) Restorable(end model.Offset, lastResort bool) (Former, error) {
+	if lastResort && int64(end) >= p.restoredTo.Load() {
+		batches, former, err := p.log.ReadCompactedPreRepair(end)
+		if err != nil || batches != nil && p.continuesWith(former) {
+			return Former{batches, former}, err
+		}
+	}
+	batches, err := p.restorableBelow(end, end+1)
+	return Former{Batches: batches}, err
+}
+
+// continuesWith reports whether the former log has all tombstones and markers that the refetched records need.
+func (p *Partition) continuesWith(former model.Compaction) bool {
+	own, end := p.log.Compaction(), p.log.End()
+	if replica.MissedTombstones(own, former, p.log.Start(), end) {
+		return false
+	}
+	if end >= former.Purged || own.Cleaned >= former.Cleaned || int64(end) == p.restoredTo.Load() {
+		return true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.producers.OpenTxns() == 0 // a commit marker is purged once the transaction's records are gone
 }
 
 func (p *Partition) restorableBelow(end, limit model.Offset) ([]byte, error) {
@@ -26,7 +55,7 @@ func (p *Partition) restorableBelow(end, limit model.Offset) ([]byte, error) {
 
 // Restore appends the result of Restorable, unless the log has changed since. No fetch may be in progress. Call Perform
 // afterwards. Errors as for AppendAsFollower.
-func (p *Partition) Restore(at FollowPosition, batches []byte) error {
+func (p *Partition) Restore(at FollowPosition, f Former) error {
 	p.appendMu.Lock()
 	defer p.appendMu.Unlock()
 	if err := p.followsUnder(at.Epoch); err != nil {
@@ -35,7 +64,7 @@ func (p *Partition) Restore(at FollowPosition, batches []byte) error {
 	if now, _ := p.FollowPosition(); now.LogEnd != at.LogEnd || now.LastFetchedEpoch != at.LastFetchedEpoch {
 		return nil
 	}
-	return p.restore(batches)
+	return p.restore(f.Batches, f.compaction)
 }
 
 // appendRestoringGaps appends a response up to the first offsets that it skips and that can be restored. Apache Kafka skips
@@ -56,7 +85,7 @@ func (p *Partition) appendRestoringGaps(r Replicated, batches []byte) error {
 				return fmt.Errorf("%s: %w at offset %d, which the leader skips: %w", p.tp, ErrRestore, r.Offset, err)
 			}
 			if kept = below(kept, first); len(kept) > 0 {
-				return p.restore(kept)
+				return p.restore(kept, model.Compaction{})
 			}
 		}
 		if err := p.appendReplicated(r, run); err != nil || len(run) == len(batches) || p.log.End() != next {
@@ -81,8 +110,9 @@ func consecutive(batches []byte, from model.Offset) (run []byte, first, next mod
 }
 
 // restore leaves the high watermark to the leader. The caller holds appendMu.
-func (p *Partition) restore(batches []byte) error {
-	if _, err := p.admitCompacted(&Replicated{}); err != nil { // as from a leader that has compacted nothing
+func (p *Partition) restore(batches []byte, former model.Compaction) error {
+	asFromLeader := Replicated{LogStart: p.log.LogStart(), Compaction: model.LeaderCompaction{Compaction: former}}
+	if ok, err := p.admitCompacted(&asFromLeader); !ok {
 		return err
 	}
 	info, err := p.writeReplicated(batches, p.log.End(), p.log.LogStart())

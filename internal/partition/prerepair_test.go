@@ -43,10 +43,10 @@ func TestRecordsAreRestoredOnlyOnce(t *testing.T) {
 	h, send := repairing(t)
 	restore := func(meanwhile func()) {
 		at, _ := h.p.FollowPosition()
-		batches, err := h.p.Restorable(at.LogEnd)
+		former, err := h.p.Restorable(at.LogEnd, true)
 		h.noError(err)
-		if meanwhile(); batches != nil {
-			h.noError(h.p.Restore(at, batches))
+		if meanwhile(); former.Batches != nil {
+			h.noError(h.p.Restore(at, former))
 		}
 	}
 	restore(func() { send(1) })
@@ -62,8 +62,8 @@ func TestRecordsAreNotRestoredAfterAnUncleanElection(t *testing.T) {
 	h, _ := repairing(t)
 	h.lead(1, 1)
 	h.follow(2)
-	if batches, err := h.p.Restorable(1); batches != nil || err != nil {
-		t.Errorf("%d bytes would be restored: %v", len(batches), err)
+	if former, err := h.p.Restorable(1, true); former.Batches != nil || err != nil {
+		t.Errorf("%d bytes would be restored: %v", len(former.Batches), err)
 	}
 }
 
@@ -96,5 +96,41 @@ func TestRepairRestoresOnlyGapsThatCompactionCannotExplain(t *testing.T) {
 		last.Stamp(3, 0)
 		h.noError(h.p.AppendAsFollower(Replicated{Offset: 1, Records: last, LeaderHW: 4, Compaction: leader}))
 		h.wantRecords(want...)
+	}
+}
+
+// The former log has purged offset 1, which may have been the tombstone or the marker of offset 0.
+func TestRepairTakesBackACompactedLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		leaderCleaned model.Offset
+		transactional bool
+		want          []string
+	}{
+		"equally compacted":   {3, true, []string{"a=v", "c=v"}},
+		"less compacted":      {2, false, []string{"a=v", "c=v"}},
+		"a missing tombstone": {1, false, []string{"a=v"}},
+		"a missing marker":    {2, true, []string{"a=v"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newCompactedHost(t)
+			h.follow(5)
+			send := func(b record.Batch, at model.Offset, state model.Compaction) {
+				b.Stamp(at, 5)
+				h.noError(h.p.AppendAsFollower(Replicated{Epoch: 5, Offset: h.p.LogEnd(), Records: b, LeaderHW: 3,
+					Compaction: model.LeaderCompaction{Compaction: state}}))
+			}
+			send(keyed("c", []byte("v"), false), 2, model.Compaction{Purged: 2, Cleaned: 3})
+			h.noError(h.p.Refetch(5, 0))
+			send(keyed("a", []byte("v"), c.transactional), 0, model.Compaction{Cleaned: c.leaderCleaned})
+			at, _ := h.p.FollowPosition()
+			former, err := h.p.Restorable(at.LogEnd, true)
+			if h.noError(err); former.Batches != nil {
+				h.noError(h.p.Restore(at, former))
+				if got := h.p.Log().Compaction(); got.Purged != 2 {
+					t.Errorf("the log has forgotten what was purged: %+v", got)
+				}
+			}
+			h.wantRecords(c.want...)
+		})
 	}
 }
