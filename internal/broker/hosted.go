@@ -72,12 +72,14 @@ func (b *Broker) host(r *logdir.Replica, mp *metadata.Partition, img *metadata.I
 	h.recovery = recovery.Open(recovery.Startup{
 		Self: b.cfg.Self, CleanShutdown: b.startedClean(), FlushedOnAck: b.proofs.listed(h), MissingUpTo: h.MissingUpTo(),
 	})
-	if h.lacksRecords() {
+	repairing := r.P.Log().HasPreRepair() && mp.Dir(b.cfg.Self) == model.DamagedDir
+	if h.lacksRecords() && (!repairing || b.incomplete(h).MustWithdraw(mp, b.startedClean())) {
 		b.tellLoss(h, mp)
 	}
-	if r.P.Log().HasPreRepair() && mp.Dir(b.cfg.Self) == model.DamagedDir {
+	if repairing {
 		if tail, lacks := r.Defects().Of(recovery.LostTail); lacks {
 			h.repair.update(func(m *recovery.Repair) { m.Resume(tail) })
+			b.journalRepair(h, mp, recovery.Refetching, "resuming the repair after a restart")
 		}
 	}
 	// A replica that failed while it was opened was unknown to replicaFailed.

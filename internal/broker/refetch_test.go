@@ -3,11 +3,13 @@ package broker
 import (
 	"bytes"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/recovery"
@@ -65,6 +67,58 @@ func TestFalseAlarmOnBothReplicasEndsWithTheOwnSegments(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 	})
+}
+
+func TestFalseAlarmInACompactedLogEndsWithTheOwnSegments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, apply, p, good := damaged(t, 2)
+		defer closeBoth(n)
+		for id := range p {
+			purged := func(model.Compaction) model.Compaction { return model.Compaction{Purged: 25, Cleaned: 30} }
+			if err := p[id].Log().UpdateCompaction(purged); err != nil {
+				t.Fatal(err)
+			}
+		}
+		flipBit(t, n[2], p[2], 1, 300) // intact again
+		flipBit(t, n[1], p[1], 1, 300)
+		apply(&metadata.PartitionChangeRecord{TopicID: topicID("a"), ISR: []model.BrokerID{1},
+			Dirs: []model.DirectoryID{dirID(1), model.DamagedDir}})
+		if pass(20 * time.Second); p[2].LogEnd() >= 20 {
+			t.Fatalf("the log ends at %d before the refetch has stalled", p[2].LogEnd())
+		}
+		pass(20 * time.Second)
+		healed(t, n[2], p[2], good)
+		if r := n[2].RepairProgress(p[2].TP()); !r.Restored || r.Finished.IsZero() {
+			t.Errorf("%+v", r)
+		}
+	})
+}
+
+// eventKinds is a journal.Sink.
+type eventKinds struct{ sync.Map }
+
+func (k *eventKinds) Emit(e journal.Event) { k.Store(e.Kind, true) }
+
+func TestRestartDuringARepairIsNoLoss(t *testing.T) {
+	for _, unclean := range []string{"false", "true"} {
+		synctest.Test(t, func(t *testing.T) {
+			n, apply, p, _ := damaged(t, 2)
+			flipBit(t, n[1], p[1], 1, 300)
+			apply(topicSet("a", "unclean.leader.election.enable", unclean), &metadata.PartitionChangeRecord{TopicID: topicID("a"),
+				ISR: []model.BrokerID{1}, Dirs: []model.DirectoryID{dirID(1), model.DamagedDir}})
+			pass(5 * time.Second)
+			closeBoth(n)
+
+			var events eventKinds
+			again := start(t, n[2].fs, 1, func(c *Config) { c.Self, c.Events = 2, &events })
+			defer again.Broker.Close(true, 1)
+			again.Apply(n[2].img, nil)
+			_, loss := events.Load(journal.UncleanLogLoss)
+			if state := again.RepairProgress(p[2].TP()).State; loss || state != recovery.Refetching {
+				t.Errorf("unclean elections %s: state %q, reported a loss: %t", unclean, state, loss)
+			}
+		})
+	}
 }
 
 func TestRepairOnAFailedDirectoryGivesUpItsTurn(t *testing.T) {
