@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -33,6 +34,7 @@ var (
 // TestRandomRepairs corrupts batches, removes segments and plants false alarms on four real brokers, among crashes,
 // elections and reassignments. repaircheck_test.go has the invariants. A seed fixes the faults, but not the scheduling.
 func TestRandomRepairs(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is a few megabytes
 	seeds, began, reached := *repairSeeds, time.Now(), map[string]int{}
 	if seeds == 0 {
 		seeds = level.Size(4, 16)
@@ -55,6 +57,8 @@ type repairHistory struct {
 	dice    *rand.Rand // for the steps; world.rnd is shared with the brokers
 	topics  []*repairTopic
 	written int
+	// intact histories have only false alarms. Nothing excuses a lost record in them.
+	intact bool
 
 	events struct {
 		sync.Mutex
@@ -70,6 +74,7 @@ type repairTopic struct {
 	minISR   int // guarded by world.mu
 	compact  bool
 	shrunk   bool // a reassignment has removed a replica since the last step; guarded by world.mu
+	lastAck  model.Offset
 	inFlight []pendingWrite
 	// The keys of acknowledged writes. A fault that destroys the last copy of a live key removes it.
 	live, deleted, aborted map[string]bool
@@ -90,9 +95,10 @@ func (j repairJournal) Emit(e journal.Event) {
 	switch e.Kind {
 	case journal.ReplicaQuarantined:
 		j.c.count(e.Reason)
-	case journal.ReplicaDamaged, journal.ReplicaRecovered, journal.ReplicaFailed, journal.RecordsLost,
-		journal.LogReset, journal.DirOffline:
+	case journal.ReplicaDamaged, journal.ReplicaRecovered, journal.RecordsLost, journal.LogReset:
 		j.c.count(string(e.Kind))
+	case journal.ReplicaFailed, journal.DirOffline:
+		j.c.t.Errorf("broker %d: %s, although no disk has failed: %s", j.id, e.Kind, e.Detail)
 	default:
 		return
 	}
@@ -112,19 +118,21 @@ func (c *repairHistory) count(what string) {
 }
 
 func runRepairHistory(t *testing.T, seed uint64, reached map[string]int) {
-	c := &repairHistory{dice: rand.New(rand.NewPCG(seed, 1))}
+	c := &repairHistory{dice: rand.New(rand.NewPCG(seed, 1)), intact: seed%3 == 0}
 	c.events.reached = reached
 	c.topics = []*repairTopic{{tp: tpOf("plain", 0), factor: 3, minISR: 1 + c.dice.IntN(2)},
 		{tp: tpOf("compacted", 0), factor: 3, minISR: 2, compact: true},
 		{tp: tpOf("pair", 0), factor: 2, minISR: 1 + c.dice.IntN(2), compact: c.dice.IntN(2) == 0}}
-	scrubEvery := []int64{2, 10, 30}[c.dice.IntN(3)] // seconds
-	c.world = newWorld(t, seed, variant{brokers: 4, reports: true, committed: c.checkChange, configure: func(cfg *Config) {
+	scrubEvery := []int64{5, 15, 30}[c.dice.IntN(3)] // seconds
+	v := variant{brokers: 4, reports: true, fetchPoll: 250 * time.Millisecond, committed: c.checkChange}
+	v.configure = func(cfg *Config) {
 		cfg.Events, cfg.LagTimeMax = repairJournal{c, cfg.Self}, 10*time.Second
 		cfg.LogsCompared, cfg.RepairsArbitrated = func() bool { return true }, func() bool { return seed%5 != 0 }
 		cfg.Defaults = map[string]string{"segment.bytes": "600", "delete.retention.ms": "3000", "min.cleanable.dirty.ratio": "0.01"}
 		cfg.Disks.ScrubRate, cfg.Disks.TombstoneHold = 1<<30/scrubEvery, time.Hour
 		cfg.Disks.Tuning.CleanerBackoff, cfg.Disks.Tuning.DedupeBytes = time.Duration(cfg.Self)*3*time.Second, 1<<16
-	}})
+	}
+	c.world = newWorld(t, seed, v)
 	defer func() {
 		if c.close(); t.Failed() {
 			t.Logf("%s\nrerun: go test ./internal/broker -run TestRandomRepairs -repair-first=%d -repair-seeds=1 -count=10",
@@ -187,7 +195,7 @@ func (c *repairHistory) step() {
 		c.corrupt(dice, t, m, false)
 	case n < 15:
 		c.corrupt(dice, t, m, true)
-	case n < 17:
+	case n < 17 && !c.intact:
 		c.removeSegment(dice, t, m)
 	case n < 19:
 		c.reassign(dice, t)
@@ -212,7 +220,7 @@ func (c *repairHistory) advance(d time.Duration) {
 				return true
 			}
 			if w.p.HighWatermark() > w.at {
-				w.into[w.value] = true
+				w.into[w.value], t.lastAck = true, max(t.lastAck, w.at)
 				c.count("acknowledged")
 			}
 			return w.into[w.value]
@@ -221,7 +229,7 @@ func (c *repairHistory) advance(d time.Duration) {
 		shrunk := t.shrunk
 		t.shrunk = false
 		c.mu.Unlock()
-		if shrunk { // a reassignment verifies only the records that it copies
+		if shrunk && !c.intact { // a reassignment verifies only the records that it copies
 			c.forgetDestroyed(t)
 		}
 	}
@@ -260,6 +268,7 @@ func (c *repairHistory) produce(dice *rand.Rand, t *repairTopic) {
 }
 
 func (c *repairHistory) reassign(dice *rand.Rand, t *repairTopic) {
+	c.checkCopies(t)
 	var to []model.BrokerID
 	for _, i := range dice.Perm(4)[:t.factor] {
 		to = append(to, model.BrokerID(i+1))
@@ -281,8 +290,11 @@ func (c *repairHistory) disturbRepair(dice *rand.Rand) {
 		c.advance(2 * time.Millisecond)
 	}
 	leader := c.machines[c.state(t).Leader]
-	switch n := dice.IntN(4); {
+	switch n := dice.IntN(5); {
 	case leader == nil || leader.life == nil:
+	case n == 4:
+		c.advance(time.Duration(dice.IntN(20)) * time.Millisecond)
+		c.stallRepair(t, m)
 	case n == 0:
 		c.corruptAt(dice, t, leader, at, dice.IntN(2) == 0)
 	case n == 1:
@@ -291,6 +303,22 @@ func (c *repairHistory) disturbRepair(dice *rand.Rand) {
 		victim := pick(dice, []*machine{m, leader})
 		c.logf("broker %d is killed", victim.id)
 		c.kill(victim, 100)
+	}
+}
+
+// stallRepair cuts a refetching replica off from its leader, for long enough that it takes back its own segments.
+func (c *repairHistory) stallRepair(t *repairTopic, m *machine) {
+	h := c.replica(t, m.id)
+	if h == nil || !h.repair.is((*recovery.Repair).Truncated) {
+		return
+	}
+	c.logf("broker %d cannot fetch", m.id)
+	m.isolated.Store(true)
+	defer m.isolated.Store(false)
+	c.advance(5 * time.Second)
+	if t.compact && h.P.LogEnd() < h.MissingUpTo() {
+		c.advance(30 * time.Second)
+		c.count(fmt.Sprintf("compacted(intact=%t,taken-back=%t)", c.intact, h.P.LogEnd() >= h.MissingUpTo()))
 	}
 }
 
@@ -311,6 +339,7 @@ func (c *repairHistory) corruptAt(dice *rand.Rand, t *repairTopic, m *machine, a
 	if h == nil {
 		return
 	}
+	falseAlarm = falseAlarm || c.intact
 	for s := range storedBatches(m.fs, h.P.Log().Dir()) {
 		if s.LastOffset() < at || s.LastOffset() >= h.P.HighWatermark() {
 			continue
@@ -327,7 +356,9 @@ func (c *repairHistory) corruptAt(dice *rand.Rand, t *repairTopic, m *machine, a
 		}
 		break
 	}
-	c.forgetDestroyed(t)
+	if !falseAlarm {
+		c.forgetDestroyed(t)
+	}
 }
 
 func (c *repairHistory) overwrite(fs vfs.FS, name string, position int, b byte) {
@@ -364,9 +395,13 @@ func (c *repairHistory) removeSegment(dice *rand.Rand, t *repairTopic, m *machin
 // take the fault for a torn write.
 func (c *repairHistory) prepareFault(t *repairTopic, m *machine) *hosted {
 	c.advance(0)
-	c.checkCopies(t)
 	h := c.replica(t, m.id)
-	if h == nil || h.P.Log().Flush(h.P.LogEnd()) != nil {
+	if h == nil {
+		return nil
+	}
+	c.checkCopies(t)
+	c.checkRepaired(t, m, h)
+	if h.P.Log().Flush(h.P.LogEnd()) != nil {
 		return nil
 	}
 	m.n.Checkpoint()

@@ -168,7 +168,7 @@ func (c *repairHistory) followAdvice(t *repairTopic) {
 // unsettled is empty if all replicas are complete and in sync, or if all in-sync ones are damaged and report why.
 func (c *repairHistory) unsettled(t *repairTopic) string {
 	p := c.state(t)
-	complete, hopeless, states := 0, 0, ""
+	complete, hopeless, pending, states := 0, 0, 0, ""
 	for _, id := range p.Replicas {
 		h := c.replica(t, id)
 		if h == nil || p.Leader == model.NoBroker {
@@ -178,16 +178,45 @@ func (c *repairHistory) unsettled(t *repairTopic) string {
 		states += fmt.Sprintf("\nbroker %d: %q, log end %d, defects %v, failure %v", id, state, h.P.LogEnd(), defects, h.P.Failure())
 		switch {
 		case !slices.Contains(p.ISR, id):
+			if !c.mayStayOut(p, id, h) {
+				pending++
+			}
 		case len(defects) == 0 && state == "" && !h.P.Log().HasPreRepair():
 			complete++
 		case state == recovery.NoSource, state == recovery.OnlyReplica, state == recovery.OtherRepair:
 			hopeless++
 		}
 	}
-	if complete == len(p.Replicas) || hopeless == len(p.ISR) {
+	if complete == len(p.Replicas) || hopeless == len(p.ISR) && pending == 0 {
 		return ""
 	}
 	return fmt.Sprintf("leader %d, ISR %v%s", p.Leader, p.ISR, states)
+}
+
+// mayStayOut: a replica stays out of the ISR only if it needs an offset that its leader cannot serve. If it is being
+// repaired, it must report that.
+func (c *repairHistory) mayStayOut(p *metadata.Partition, id model.BrokerID, h *hosted) bool {
+	leader := c.machines[p.Leader].n.set.Load().find(h.P.TP())
+	if leader == nil {
+		return false
+	}
+	unreadable, _ := leader.Defects().Unreadable()
+	mayStall := !c.intact || h.P.Log().Config().Compact // see docs/known-issues.md
+	return h.P.LogEnd() < unreadable.To && (p.Dir(id) != model.DamagedDir || mayStall && h.repair.progress().State == recovery.Stalled)
+}
+
+// checkRepaired checks the result of a repair before the next one replaces it.
+func (c *repairHistory) checkRepaired(t *repairTopic, m *machine, h *hosted) {
+	if h.repair.progress().Finished.IsZero() || len(h.Defects()) > 0 || h.P.HighWatermark() <= t.lastAck {
+		return
+	}
+	corrupt := h.P.Log().Size()
+	for b := range storedBatches(m.fs, h.P.Log().Dir()) {
+		corrupt -= int64(len(b.Batch))
+	}
+	if corrupt == 0 {
+		c.checkRecords(t, m.id, h.P.Log())
+	}
 }
 
 // checkRecords: a replica without a defect has every live key, no deleted one, and hides the aborted ones.

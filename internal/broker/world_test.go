@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ type world struct {
 	core     *controller.Core
 	img      *metadata.Image
 	log      [][]metadata.Record // all that was committed
+	grown    chan struct{}       // closed and replaced when log grows
 	machines map[model.BrokerID]*machine
 	calm     bool // nothing gets lost any more
 	variant
@@ -40,6 +42,7 @@ type world struct {
 type variant struct {
 	brokers   model.BrokerID
 	configure func(*Config) // may be nil
+	fetchPoll time.Duration // how often a waiting fetch looks for records; may be 0
 	// reports makes the heartbeats include defects, file checks and log reports.
 	reports bool
 	// committed is called with mu held; may be nil.
@@ -61,6 +64,7 @@ type life struct {
 	fetchers *fetcher.Fetchers
 	epoch    atomic.Int64
 	dead     atomic.Bool
+	isolated atomic.Bool   // its fetches fail
 	leave    atomic.Bool   // it asks to be stopped
 	may      chan struct{} // closed when it may be
 	ctx      context.Context
@@ -76,7 +80,7 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 	cfg.ClusterID, cfg.NoOpInterval, cfg.RebalanceInterval = "bubble", time.Hour, 30*time.Second
 	w := &world{
 		t: t, begun: time.Now(), rnd: rand.New(rand.NewPCG(seed, 0)), core: controller.New(cfg), img: metadata.Empty(),
-		machines: map[model.BrokerID]*machine{}, variant: v,
+		machines: map[model.BrokerID]*machine{}, variant: v, grown: make(chan struct{}),
 	}
 	w.commit(w.core.Activate(w.img, 1, w.env()))
 	for id := model.BrokerID(1); id <= v.brokers; id++ {
@@ -119,6 +123,8 @@ func (w *world) commit(recs []metadata.Record) {
 		w.committed(before, w.img)
 	}
 	w.log = append(w.log, recs)
+	close(w.grown)
+	w.grown = make(chan struct{})
 	w.core.Replayed(w.img)
 }
 
@@ -230,9 +236,16 @@ func (l *life) observe(heard int) {
 		if !l.w.calm && l.w.rnd.IntN(50) == 0 {
 			pause *= 20
 		}
+		grown := l.w.grown
 		l.w.mu.Unlock()
 		for _, r := range recs {
 			l.n.apply(l.w.t, false, r...)
+		}
+		if l.w.reports { // these histories are long and mostly idle
+			select {
+			case <-l.ctx.Done():
+			case <-grown:
+			}
 		}
 		select {
 		case <-l.ctx.Done():
@@ -319,14 +332,14 @@ func (l *life) dial(_ context.Context, addr, _ string) (fetcher.Leader, error) {
 	if to == nil || to.dead.Load() {
 		return nil, errors.New("connection refused")
 	}
-	return &wire{cable{to.n, 50 * time.Millisecond}, l, to}, nil
+	return &wire{cable{to.n, cmp.Or(l.w.fetchPoll, 50*time.Millisecond)}, l, to}, nil
 }
 
 func (c *wire) travel() error {
 	if err := c.from.travel(); err != nil {
 		return err
 	}
-	if c.to.dead.Load() {
+	if c.to.dead.Load() || c.from.isolated.Load() {
 		return errors.New("connection reset")
 	}
 	return nil
