@@ -77,7 +77,8 @@ func (l *Log) loadPreRepair(dir string, former *formerLog) error {
 	next := model.Offset(end)
 	for _, name := range slices.Backward(names) {
 		if base, suffix, ok := parseSegmentName(name); ok && suffix == logSuffix {
-			found, next = append(found, &preRepairSegment{dir: dir, base: base, next: next, epochs: epochs.entries(), former: former}), base
+			found = append(found, &preRepairSegment{dir: dir, base: base, next: next, epochs: epochs.entries(), former: former})
+			next = base
 		}
 	}
 	slices.Reverse(found)
