@@ -75,6 +75,8 @@ type Repair struct {
 	progress Progress
 	lost     bool // see Disqualify
 
+	formerEnd model.Offset // of the log before the truncation; 0 after a restart, which invalidates the leader's view of it
+
 	situation situation
 	since     time.Time // of situation
 
@@ -305,6 +307,7 @@ func (r *Repair) withdraw(f *Facts, d Defect, obstacle State, now time.Time) Wan
 	switch {
 	case permitted && f.shownWithdrawn() && !Electable(p, f.Self) && !recovering:
 		r.beginRefetch(d)
+		r.formerEnd = f.LogEnd
 		return Want{Step: Truncate, From: d.RefetchFrom}
 	case requested && f.Withdrawal == Rejected:
 		r.enter(waiting, cmp.Or(obstacle, NoSource))
@@ -331,7 +334,9 @@ func (r *Repair) refetch(f *Facts, now time.Time) Want {
 	tail, _ := f.Defects.Of(LostTail)
 	stalled := now.Sub(r.stall.since) >= stalledAfter
 	// A fetch normally ends the refetch, and shows the leader that the log was truncated. After a Restore there may be none.
-	restored := f.LogEnd >= tail.To && (stalled || f.Partition.Leader == model.NoBroker)
+	// The leader would then readmit the replica by its former position, so the log must have reached that.
+	overrated := f.LogEnd < r.formerEnd && f.Partition.LeaderEpoch == r.request.epoch
+	restored := f.LogEnd >= tail.To && (stalled && !overrated || f.Partition.Leader == model.NoBroker)
 	// After an unclean election, the leader's log may never reach the former high watermark.
 	shorter := stalled && f.CaughtUp && Incomplete{Self: f.Self}.Replaced(f.Partition)
 	if restored || shorter {

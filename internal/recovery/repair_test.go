@@ -150,6 +150,18 @@ func TestRepairUnderApacheKafkaTakesTurnsAndLeavesAgain(t *testing.T) {
 	s.after(0, Truncate, Refetching)
 }
 
+func TestRestoreBelowTheAcknowledgedEndWaitsForAFetch(t *testing.T) {
+	s := newRepairStory(t)
+	s.LogEnd = 35 // the leader may have committed this, although the replica's high watermark is 30
+	s.untilTruncated()
+	s.LogEnd = 30
+	s.after(0, NoStep, Refetching)
+	s.after(stalledAfter, NoStep, Stalled)
+	s.Partition.Leader = model.NoBroker
+	s.Partition.LeaderEpoch++
+	s.after(Tick, Finish, Stalled)
+}
+
 func TestStalledRefetchRestoresAndBacksOff(t *testing.T) {
 	s := newRepairStory(t)
 	s.untilTruncated()
