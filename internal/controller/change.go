@@ -167,6 +167,9 @@ func (ch *change) completeReassignment(el eligibility) {
 func (ch *change) updateELR() {
 	n := &ch.next
 	if !ch.rules.elr {
+		if len(ch.from.ISR) > 0 { // what is left from before ELR was disabled may miss the next commit
+			n.ELR, n.LastKnownELR = nil, nil
+		}
 		return
 	}
 	if ch.enoughInSync() {

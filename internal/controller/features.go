@@ -175,6 +175,9 @@ func (c *Core) elrEnabled(t *step, level int16) {
 	if level < 1 || t.img.Features[metadata.ELRVersionFeature] >= 1 {
 		return
 	}
+	if len(partitions(t.img, func(p *metadata.Partition) bool { return len(p.ELR)+len(p.LastKnownELR) > 0 })) > 0 {
+		t.emit(&metadata.ClearELRRecord{}) // while ELR was disabled, its members may have crashed or missed commits
+	}
 	all := metadata.Resource{Type: metadata.BrokerResource}
 	if _, ok := t.img.Configs[all][minISRConfig]; !ok {
 		v := c.cfg.minISRDefault()
