@@ -225,6 +225,7 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 	if storedRelax {
 		t.emit(configRecord(r, metadata.RelaxRacksConfig, nil))
 	}
+	minISRs := c.beginMinISRChange(t, r, old, now)
 	// Only differences are written, in one order: a replay gives the same log whoever decided.
 	for _, name := range slices.Sorted(maps.Keys(old)) {
 		if _, kept := now[name]; !kept {
@@ -237,10 +238,10 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 		}
 	}
 	c.noteMirrorCompaction(t, r, now)
-	c.minISRChanged(t, r, old, now)
 	if r == placement.Resource {
 		c.intentChanged(t, old, now)
 	}
+	c.endMinISRChange(t, minISRs)
 	c.applyRacks(t, racks)
 	return Result{}
 }
@@ -306,20 +307,6 @@ func (c *Core) checkELRConfigs(img *metadata.Image, r metadata.Resource, old, no
 		return fail(InvalidConfig, "Broker-level %s cannot be altered while ELR is enabled.", minISRConfig)
 	}
 	return Result{}
-}
-
-// minISRChanged empties the ELR of the topics concerned: who was eligible under
-// the old minimum may not have all that was committed under the new one.
-func (c *Core) minISRChanged(t *step, r metadata.Resource, old, now map[string]string) {
-	if t.img.Features[metadata.ELRVersionFeature] < 1 || old[minISRConfig] == now[minISRConfig] {
-		return
-	}
-	switch {
-	case r.Type == metadata.TopicResource:
-		t.emit(&metadata.ClearELRRecord{Topic: r.Name})
-	case r.Type == metadata.BrokerResource && r.Name == "":
-		t.emit(&metadata.ClearELRRecord{})
-	}
 }
 
 // topicConfigs validates the configs of a new topic. A nil value leaves the

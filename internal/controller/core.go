@@ -276,7 +276,7 @@ type step struct {
 	ahead    *metadata.Delta // what refresh has made of img
 	records  []metadata.Record
 	inImage  int // records already in img
-	exempt   int // records that follow from a change of min.insync.racks, which maxRecords does not limit
+	exempt   int // records that follow from a change of the ISR minimum, which maxRecords does not limit
 	evidence []Evidence
 
 	tally   *placement.Tally // see tallyOf
