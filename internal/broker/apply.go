@@ -343,6 +343,7 @@ func (b *Broker) leadOn(leaders []*change, img *metadata.Image) {
 	for _, c := range leaders {
 		h := c.h
 		b.dropLogReport(h)
+		b.raiseMinISR(h, img)
 		if err := h.P.BecomeLeader(stateOf(c, img)); err != nil {
 			kind := journal.ReplicaFailed
 			if errors.Is(err, partition.ErrFencedEpoch) { // after a crash, the first metadata can be older than the log

@@ -318,3 +318,12 @@ func (b *Broker) reconfigure(img *metadata.Image, some []*hosted) {
 		perform(h.P)
 	}
 }
+
+// raiseMinISR applies a higher min.insync.replicas before a leader takes its ISR from img. Under the old value, that ISR could
+// commit records that the ELR lacks. A lower value is safe only with the new role, so it waits for reconfigure.
+func (b *Broker) raiseMinISR(h *hosted, img *metadata.Image) {
+	if s, minISR := h.P.Settings(), b.resolve(img, h.P.TP()).settings.MinISR; minISR > s.MinISR {
+		s.MinISR = minISR
+		h.P.UpdateSettings(s)
+	}
+}

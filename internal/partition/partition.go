@@ -321,7 +321,11 @@ func (p *Partition) UpdateSettings(s Settings) {
 	}
 	if l, ok := p.mu.role.(leading); ok {
 		l.core.SetOwnThrottles(s.ThrottledFollowers)
-		p.applyLocked(l.core.Configure(s.MinISR, s.LagTimeMax, s.FlushOnAck, p.now()))
+		minISR := s.MinISR
+		if p.sealed.Load() { // under a lower minimum, a deposed leader could commit records that a successor from the ELR lacks
+			minISR = max(minISR, l.core.EffectiveMinISR())
+		}
+		p.applyLocked(l.core.Configure(minISR, s.LagTimeMax, s.FlushOnAck, p.now()))
 		p.flushBacklogLocked()
 	}
 }
