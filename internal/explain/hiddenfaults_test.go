@@ -62,10 +62,11 @@ func TestExpectedBehaviourHidesNoFault(t *testing.T) {
 		"a disk slows under a load that peers carry": {slowDisk(900, 0.1), "FOLLOWER_DISK_SLOW broker 3: capacity disk"},
 		"the busiest disk slows":                     {slowDisk(500, 0.1), "OVERLOAD topic t: demand disk topic t"},
 		"two disks slow under the same load":         {slowDisk(900, 60), "OVERLOAD topic t: demand disk topic t"},
-		"a rebuild crawls":                           {restarted(50*time.Second, 3, 0, replicastate.CauseNetwork), "NETWORK network 1-3: capacity link"},
-		"the epoch of a restart":                     {restarted(4*time.Second, 0, 0, replicastate.CauseEpochMismatch), "CATCHING_UP broker 3"},
-		"the rate of a restart":                      {restarted(4*time.Second, 0, 0, replicastate.CauseSlowerThanLeader), "CATCHING_UP broker 3"},
-		"the epoch mismatch lasts":                   {restarted(50*time.Second, 0, 0, replicastate.CauseEpochMismatch), "REPLICAS_BEHIND broker 3"},
+
+		"a rebuild crawls":         {restarted(50*time.Second, 3, 0, replicastate.CauseNetwork), "NETWORK network 1-3: capacity link"},
+		"the epoch of a restart":   {restarted(4*time.Second, 0, 0, replicastate.CauseEpochMismatch), "CATCHING_UP broker 3"},
+		"the rate of a restart":    {restarted(4*time.Second, 0, 0, replicastate.CauseSlowerThanLeader), "CATCHING_UP broker 3"},
+		"the epoch mismatch lasts": {restarted(50*time.Second, 0, 0, replicastate.CauseEpochMismatch), "REPLICAS_BEHIND broker 3"},
 		"another broker is in maintenance": {func(e *Evidence) {
 			e.Image.Configs[placement.Resource] = map[string]string{placement.MaintenanceKey(2): "true"}
 			e.copiesTo(3, 0, 400, replicastate.CauseFetchStopped)
