@@ -131,8 +131,9 @@ func TestFlappingIsOneIncidentAndNeverAllIsWell(t *testing.T) {
 	awaitObserved(t, c.Node(2))
 	stop := c.Node(1).Starve(3*time.Second, 7*time.Second)
 	ofPauses := func(in incident.Incident) bool { return in.Cause.Culprit.ID == "1" }
-	awaitIncidents(t, c.Node(2), "a second episode", func(r incident.Report) bool {
-		return slices.ContainsFunc(r.Incidents, func(in incident.Incident) bool { return ofPauses(in) && in.Episodes > 1 })
+	const frequent = 3 // fewer pauses that delay no client are not an intermittent problem
+	awaitIncidents(t, c.Node(2), "frequent episodes", func(r incident.Report) bool {
+		return slices.ContainsFunc(r.Incidents, func(in incident.Incident) bool { return ofPauses(in) && in.Episodes >= frequent })
 	})
 	tick := time.NewTicker(700 * time.Millisecond)
 	defer tick.Stop()
