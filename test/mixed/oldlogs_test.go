@@ -110,3 +110,25 @@ func TestFirstRecordFarBeyondTheLogStart(t *testing.T) {
 	}
 	wantHealthyLogs(t, c)
 }
+
+func TestMirrorAndBackupOfWideGaps(t *testing.T) {
+	level.Integration(t)
+	source := cluster.New(t, cluster.Options{Nodes: 1})
+	want := inheritLog(t, source, "orders", []int32{1}, 3e9, 3e9+100, 9e9)
+	startNodes(source.Nodes...)
+	target := cluster.New(t, cluster.Options{Nodes: 2, Roles: firstIsController, Settings: auditSettings})
+	run := func(args ...string) { cluster.Run(t, "", append(args, "--bootstrap-server", target.Bootstrap())...) }
+
+	run("mirrors", "create", "dr", "--source", source.Bootstrap(), "--topics", "orders", "--replication-factor", "2", "--wait")
+	wantValues(t, target, "orders", want)
+	run("mirrors", "promote", "dr", "--wait", "--yes")
+
+	dir := t.TempDir()
+	run("backup", "create", dir)
+	want = append(want, produce(t, target.Bootstrap(), "orders", 0, "new", 3)...)
+	run("backup", "create", dir)
+	cluster.Run(t, "", "backup", "verify", dir)
+	run("backup", "restore", dir, "--topic", "orders", "--rename", "orders=restored", "--yes")
+	wantValues(t, target, "restored", want)
+	wantHealthyLogs(t, target)
+}
