@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -55,6 +56,7 @@ func TestGeneratedKafkaHistories(t *testing.T) {
 	x.writeHistories()
 	x.each("read Apache Kafka", x.recordServed)
 	x.wantForgottenGaps()
+	x.wantVariety()
 
 	for _, n := range slices.Backward(x.c.Nodes) {
 		x.stopKafka(n.ID, n.ID == 3 || n.ID == 1 && x.rng.IntN(2) == 0)
@@ -175,6 +177,22 @@ func (x *generatedCluster) wantForgottenGaps() {
 	}
 	if x.t.Logf("%d segments end in a gap", gaps); gaps == 0 {
 		x.t.Error("the histories lack a formerly compacted log")
+	}
+}
+
+// wantVariety checks that the random steps have had their effect on what Kafka serves.
+func (x *generatedCluster) wantVariety() {
+	for what, has := range map[string]func(*generatedTopic) bool{
+		"an open transaction": func(g *generatedTopic) bool { return g.openTxn != nil },
+		"deleted records":     func(g *generatedTopic) bool { return g.start > g.offsets[0] },
+		"a first record more than 2^31 offsets past the log start": func(g *generatedTopic) bool {
+			served := g.served[g.replicas[0]]
+			return len(served) > 0 && served[0].Offset-g.start > math.MaxInt32
+		},
+	} {
+		if !slices.ContainsFunc(x.topics, has) {
+			x.t.Errorf("no history has %s", what)
+		}
 	}
 }
 
