@@ -5,6 +5,9 @@ import (
 	"errors"
 	"net/http"
 
+	"tidemark/internal/acl"
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/mask"
 	"tidemark/internal/status"
 )
 
@@ -38,6 +41,29 @@ func (h *Handler) viaSource(parameter string, serve func(status.MirrorSync, cont
 			failForecast(w, err)
 			return
 		}
+		if check, ok := result.(report.MirrorCheck); ok {
+			maskCheck(h.Status.For(accessOf(r.Context()).caller).Mask, &check)
+			result = check
+		}
 		writeJSON(w, result)
+	}
+}
+
+// maskCheck hides the names in the results of the readiness check. The access check keeps its names, because released commands
+// build their requests from them.
+func maskCheck(m *mask.Mask, check *report.MirrorCheck) {
+	if r := check.Readiness; r != nil {
+		for i, w := range r.Weaker {
+			if m.Hides(acl.Topic, w.Topic) {
+				r.Weaker[i].Topic = m.Placeholder(w.Topic)
+			}
+		}
+	}
+	if check.ReadableGroups != nil { // a switch has requested all groups
+		for i, p := range check.Problems {
+			if m.Hides(acl.Group, p.Group) {
+				check.Problems[i].Group = m.Placeholder(p.Group)
+			}
+		}
 	}
 }
