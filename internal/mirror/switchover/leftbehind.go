@@ -66,7 +66,18 @@ type comparison struct {
 	unknown   []string // what could not be compared, as warnings
 	readiness *report.MirrorReadiness
 	pending   []string // the selected topics that the standby does not have yet
-	failed    bool     // the mirror's view is not available
+	failed    bool     // one of the views is not available
+}
+
+const cannotCompare = "cannot check whether the mirror has all topics and groups of the source: "
+
+// fail turns a failed comparison into warnings, because only what is known to stay behind stops a switch.
+func (c *comparison) fail(err error) {
+	c.failed, c.unknown = true, append(c.unknown, cannotCompare+err.Error())
+	if len(c.pending) > 0 {
+		c.unknown = append(c.unknown, fmt.Sprintf("this cluster lacks %d of the selected topics, such as %s. They stay in the source "+
+			"if its ACLs hide them from the mirror; compare tidemark topics list in both clusters", len(c.pending), c.pending[0]))
+	}
 }
 
 // checkComplete returns a LeftBehindError for what is known to stay in the source, and adds warnings for what is unknown.
@@ -101,9 +112,11 @@ func (s *Switch) checkComplete(ctx context.Context, m *report.Mirror) (compariso
 // awaitedTopic returns a topic that the mirror must add before the switch begins, or "". The sync would also add it before the
 // promotion, but the source would reject writes during its whole copy. Only the plan's topics count, because new ones may keep coming.
 func (s *Switch) awaitedTopic(c comparison, m *report.Mirror) string {
-	syncsSoon := m.Settings.SyncIntervalMs <= time.Minute.Milliseconds()
+	if c.failed || m.Settings.SyncIntervalMs > time.Minute.Milliseconds() { // the topic might not arrive in time, or ever
+		return ""
+	}
 	for _, name := range c.pending {
-		if c.failed || syncsSoon && slices.Contains(s.pending, name) {
+		if slices.Contains(s.pending, name) {
 			return name
 		}
 	}
@@ -120,7 +133,8 @@ func (s *Switch) compare(ctx context.Context, m *report.Mirror) (c comparison, e
 	source, mirrored := s.clusters.Source, setOf(topicsOf(m))
 	catalog, err := source.Catalog(ctx, nil)
 	if err != nil {
-		return c, atSource(err)
+		c.fail(atSource(err))
+		return c, nil
 	}
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(catalog.Topics)), func(name string) bool { return !selectsTopic(name) })
 	c.pending = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return mirrored[name] })
@@ -128,13 +142,13 @@ func (s *Switch) compare(ctx context.Context, m *report.Mirror) (c comparison, e
 	groups, groupsErr := source.GroupListing(ctx)
 	groups = slices.DeleteFunc(groups, func(g ops.GroupSummary) bool { return !selectsGroup(g.ID) })
 	check, err := s.clusters.Standby.CheckSource(ctx, ops.SourceCheck{Mirror: m.Name, Settings: m.Settings, AllGroups: true})
-	for _, failure := range []error{topicsErr, groupsErr, err} {
+	for _, failure := range []error{topicsErr, groupsErr} {
 		if failure != nil {
-			c.unknown = append(c.unknown, "cannot check whether the mirror has all topics and groups of the source: "+failure.Error())
+			c.unknown = append(c.unknown, cannotCompare+failure.Error())
 		}
 	}
 	if err != nil {
-		c.failed = true
+		c.fail(err)
 		return c, nil
 	}
 	c.compareTopics(m, check, topics, unnamed)
