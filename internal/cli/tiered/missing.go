@@ -41,7 +41,11 @@ func compareWithExtents(ctx context.Context, env command.Env, b layout.Bucket, e
 // compareWithCluster fails if the bucket lacks segments that the cluster lists.
 func compareWithCluster(ctx context.Context, env command.Env, f *client.Flags, b layout.Bucket, topics tierrecovery.Topics) error {
 	return f.WithAdmin(ctx, env, func(ctx context.Context, admin *ops.Admin) error {
-		missing, err := tierrecovery.MissingSegments(ctx, admin, b, topics)
+		missing, hidden, err := tierrecovery.MissingSegments(ctx, admin, b, topics)
+		if hidden > 0 {
+			env.Warnf("the comparison with the cluster skips %s that the principal may not describe; allow it DESCRIBE on all "+
+				"tiered topics", output.Count(hidden, "tiered topic"))
+		}
 		if err != nil || len(missing) == 0 {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"tidemark/internal/model"
@@ -20,19 +21,24 @@ type MissingSegment struct {
 }
 
 // MissingSegments compares a bucket with the remote log metadata, as the brokers' audit does.
-// It requires READ on tier.MetadataTopic, and covers the topics that the principal may describe.
-func MissingSegments(ctx context.Context, a *ops.Admin, b layout.Bucket, selected Topics) (all []MissingSegment, _ error) {
+// It requires READ on tier.MetadataTopic, and covers the topics that the principal may describe. hidden counts the other
+// selected topics that have segments.
+func MissingSegments(ctx context.Context, a *ops.Admin, b layout.Bucket, selected Topics) (all []MissingSegment, hidden int, _ error) {
 	topics, err := a.Kadm().ListTopicsWithInternal(ctx)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	shards := int32(len(topics[tier.MetadataTopic].Partitions))
 	if shards == 0 {
-		return nil, fmt.Errorf("the cluster has no topic %s, or the principal lacks READ on it", tier.MetadataTopic)
+		return nil, 0, fmt.Errorf("the cluster has no topic %s, or the principal lacks READ on it", tier.MetadataTopic)
 	}
 	before, err := segmentCatalog(ctx, a, shards)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
+	}
+	denied, err := a.DeniedTopics(ctx, unlistedTopics(before, selected, topics.Has))
+	if err != nil {
+		return nil, 0, err
 	}
 	expected := map[model.TopicID]map[tier.Partition][]tier.Segment{}
 	for p, x := range before {
@@ -48,16 +54,16 @@ func MissingSegments(ctx context.Context, a *ops.Admin, b layout.Bucket, selecte
 	for _, segments := range expected {
 		ids, err := b.Missing(ctx, segments)
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		maps.Copy(missing, ids)
 	}
 	if len(missing) == 0 {
-		return nil, nil
+		return nil, len(denied), nil
 	}
 	after, err := segmentCatalog(ctx, a, shards) // some may have expired during the listing
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	for _, p := range after.Partitions() {
 		for _, lost := range after[p].Lost(missing, 0) {
@@ -65,7 +71,17 @@ func MissingSegments(ctx context.Context, a *ops.Admin, b layout.Bucket, selecte
 			all = append(all, MissingSegment{p.Topic, offsets, string(b.Name(p, lost.Segment))})
 		}
 	}
-	return all, nil
+	return all, len(denied), nil
+}
+
+// unlistedTopics returns the selected topics that have segments, but are either deleted or hidden by ACLs.
+func unlistedTopics(c tier.Catalog, selected Topics, listed func(topic string) bool) (names []string) {
+	for _, p := range c.Partitions() {
+		if !listed(p.Topic) && selected.Includes(p.Topic, p.TopicID) && len(c[p].Finished()) > 0 {
+			names = append(names, p.Topic)
+		}
+	}
+	return slices.Compact(names)
 }
 
 func segmentCatalog(ctx context.Context, a *ops.Admin, partitions int32) (tier.Catalog, error) {
