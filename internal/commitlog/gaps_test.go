@@ -30,6 +30,14 @@ func wantHealthy(t *testing.T, l *Log, offsets []model.Offset) {
 		}
 		from = want + 1
 	}
+	var replayed []model.Offset // as a coordinator loads its log
+	must(t, l.Batches(l.Start(), func(b record.Batch) error {
+		replayed = append(replayed, b.BaseOffset())
+		return nil
+	}))
+	if !slices.Equal(replayed, offsets) {
+		t.Fatalf("a replay finds the offsets %v, want %v", replayed, offsets)
+	}
 }
 
 // Apache Kafka's cleaner and its followers leave gaps at the ends of segments, and empty segments. The topic is no longer
