@@ -23,6 +23,7 @@ var own = []string{"replica", "partition", "commitlog", "controller", "producer"
 
 const (
 	simulator, mirrorSimulator = "sim", "sim/mirrors"
+	histories                  = "test/histories"
 
 	patience = 2 * time.Minute // for one run of a package's tests
 	memory   = "4294967296"    // bytes for the same: a wrong program may fill what there is
@@ -134,6 +135,9 @@ func (b *bench) try(m mutation) (v verdict, err error) {
 
 // order is what to run: a simulator that isn't built from the file tells nothing.
 func (b *bench) order(m mutation) []string {
+	if strings.HasPrefix(m.name, "history-") {
+		return []string{histories}
+	}
 	home := strings.TrimPrefix(path.Dir(m.file), "internal/")
 	var pkgs []string
 	if b.simulated[path.Dir(m.file)] {
@@ -163,6 +167,10 @@ func (b *bench) test(pkg string) (verdict, error) {
 	if pkg == simulator {
 		args = append(args, "-run=^(TestCluster$|TestGray|TestHandovers|TestNoAction|TestPipelined|TestMinRacks)",
 			"-seeds="+strconv.Itoa(b.seeds))
+	}
+	if pkg == histories {
+		args = []string{"test", "-vet=off", "-count=1", "-failfast", "-timeout=0", "-exec=env TIDEMARK_LONG=1", "./" + pkg,
+			"-run=^TestHistories$", "-seed=1", "-seeds=" + strconv.Itoa(b.seeds)}
 	}
 	out, err := b.command(args...).CombinedOutput()
 	var failed *exec.ExitError
