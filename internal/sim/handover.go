@@ -15,7 +15,8 @@ const handoverSeeds = 1 << 33
 func (s *Swarm) addHandovers() {
 	s.Handovers = true
 	s.Faults = append(s.Faults, "clean", "reassign", "elect")
-	if !s.Tiered { // uploads would not catch up in time
+	busy := s.Gray && s.Depth > 0 // both have raised the load already
+	if !s.Tiered && !busy {       // uploads or consumers would not catch up in time
 		s.ThinkMax, s.Batches = s.ThinkMax/2, s.Batches*2 // so that elections meet uncommitted records
 	}
 }
