@@ -33,7 +33,7 @@ func RecordRanges(ctx context.Context, a *ops.Admin, s ops.Selection, at ops.Pos
 	}
 	split, err := a.Resolve(ctx, at, end)
 	for _, tp := range ops.SortedPartitions(end) {
-		r := ops.OffsetRange{tp.Partition, start[tp], end[tp]}
+		r := ops.OffsetRange{Partition: tp.Partition, From: start[tp], To: end[tp]}
 		if offset := min(max(split[tp], r.From), r.To); before {
 			r.To = offset
 		} else {

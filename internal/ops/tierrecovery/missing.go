@@ -67,7 +67,7 @@ func MissingSegments(ctx context.Context, a *ops.Admin, b layout.Bucket, selecte
 	}
 	for _, p := range after.Partitions() {
 		for _, lost := range after[p].Lost(missing, 0) {
-			offsets := ops.LostOffsets{p.Index, int64(lost.From), int64(lost.To)}
+			offsets := ops.LostOffsets{Partition: p.Index, Start: int64(lost.From), End: int64(lost.To)}
 			all = append(all, MissingSegment{p.Topic, offsets, string(b.Name(p, lost.Segment))})
 		}
 	}
