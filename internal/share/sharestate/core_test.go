@@ -389,7 +389,8 @@ func TestSnapshotIsKafkas(t *testing.T) {
 		"00000000000000000002000000000000000000000000000001a2b453f4f3000001a2b453f4f30101000400000000}"
 	topic, _ := hex.DecodeString("c31cf5cf105b48febb4a7dea7eae2d46")
 	e := New(DefaultConfig(), nil).Initialize(1, Initialize{Key{"queue", model.TopicID(topic), 2}, 2, 0, 0}, time.UnixMilli(0x1a2b453f4f3))
-	if got := fmt.Sprintf("%x", e.Writes[0].Records[0]); got != want {
+	r := e.Writes[0].Records[0]
+	if got := fmt.Sprintf("{%x %x}", r.Key, r.Value); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
