@@ -12,6 +12,7 @@ import (
 // most space loses its oldest records. // invariant 6
 type selection struct {
 	space, used int
+	slack       int // how far used may exceed space, which spreads the cost of sorting
 	byID        map[string]*selected
 	removed     removals
 }
@@ -23,7 +24,7 @@ type selected struct {
 }
 
 func newSelection(space int) *selection {
-	return &selection{space: space, byID: map[string]*selected{}, removed: removals{}}
+	return &selection{space: space, slack: space / 4, byID: map[string]*selected{}, removed: removals{}}
 }
 
 func (s *selection) add(r *Record, size int) {
@@ -35,7 +36,7 @@ func (s *selection) add(r *Record, size int) {
 	}
 	s.byID[r.ID] = &selected{Record: *r, size: size}
 	s.used += size
-	if s.used > s.space+s.space/4 { // the slack spreads the cost of sorting
+	if s.used > s.space+s.slack {
 		s.shrink()
 	}
 }
@@ -112,6 +113,7 @@ func (m removals) readHeader(line []byte) {
 // compact implements journal.Store.Compact.
 func (s *stream) compact(maxBytes int) ([]byte, error) {
 	kept := newSelection(maxBytes - headerBytes)
+	kept.slack = 2 * maxBytes // both files fit, so they are sorted once
 	err := s.scanFiles(time.Time{}, kept.removed, kept.add)
 	if err != nil {
 		return nil, err
