@@ -43,6 +43,7 @@ func TestDynamicSettings(t *testing.T) {
 	env := controller.Env{Now: time.Unix(0, 0), NewID: func() model.UUID { return model.UUID{1} }, Rand: func() uint64 { return 1 }}
 	img := metadata.Empty()
 	img.Topics.ByName = map[string]*metadata.Topic{"t": {Name: "t"}}
+	img.Topics.ByID = map[model.TopicID]*metadata.Topic{{}: img.Topics.ByName["t"]}
 	img.Features = controller.DefaultFeatures()
 	core := controller.New(controller.Config{Settings: c.Cluster})
 	core.Activate(img, 1, env)
@@ -62,7 +63,12 @@ func TestDynamicSettings(t *testing.T) {
 		if r := d.Response.(*controller.AlterConfigsResponse).Resources[0]; r.Failed() {
 			return answer{why: r.Message}
 		}
-		return answer{ok: true, value: *d.Records[0].(*metadata.ConfigRecord).Value}
+		for _, r := range d.Records {
+			if stored, ok := r.(*metadata.ConfigRecord); ok && stored.Name == q.name {
+				return answer{ok: true, value: *stored.Value}
+			}
+		}
+		return answer{ok: true, value: "not stored"}
 	})
 }
 
