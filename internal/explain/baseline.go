@@ -43,6 +43,10 @@ func (q *inquiry) heldOverloads(f *draft) (out []overload) {
 // canFollowOverload reports whether a finding is about the overloaded resource, or about replication through it.
 func (q *inquiry) canFollowOverload(f *draft, b Baseline) bool {
 	own := slices.Contains(f.waitedFor(), b.Broker)
+	// Slow requests after any rise in load, as in a failover, make such a baseline. It is too weak to override another resource.
+	if b.Resource == OnProcess && f.Cause.Resource != OnProcess && !q.isUnexplainedLag(f) {
+		return false
+	}
 	switch f.Cause.Resource {
 	case OnDisk, OnProcess:
 		return own && (f.Cause.Resource == b.Resource || !q.isLocated(f))

@@ -57,6 +57,16 @@ func TestExpectedBehaviourHidesNoFault(t *testing.T) {
 			heldOverload(e)
 			e.copiesTo(3, 0, 400, replicastate.CauseNotAdvancing)
 		}, "REPLICAS_BEHIND broker 3"},
+		"a controller slows after slow requests": {func(e *Evidence) {
+			heldOverload(e)
+			e.Baselines[0].Resource = OnProcess
+			e.Nodes[1].ControllerLatency = &report.ControllerLatency{Requests: 40, CommitMs: 900}
+		}, "CONTROLLER_SLOW controller 1"},
+		"a link slows after slow requests": {func(e *Evidence) {
+			heldOverload(e)
+			e.Baselines[0].Resource = OnProcess
+			e.copiesTo(3, 300, 400, replicastate.CauseNetwork)
+		}, "NETWORK network 1-3: capacity link"},
 		"a disk slows after an overload": {func(e *Evidence) { slowDisk(300, 0.1)(e); heldOverload(e); e.carries(3, 300, 300) },
 			"FOLLOWER_DISK_SLOW broker 3: capacity disk"},
 		"a disk slows under a load that peers carry": {slowDisk(900, 0.1), "FOLLOWER_DISK_SLOW broker 3: capacity disk"},
