@@ -12,6 +12,7 @@ import (
 // repairSteps has the next step for each state in which a repair waits.
 var repairSteps = map[recovery.State]string{
 	recovery.NoLeader:    "Start the partition's other brokers.",
+	recovery.LastInISR:   "Start the partition's other brokers.",
 	recovery.OnlyReplica: "Start the partition's other brokers, if it has any.",
 	recovery.OldMetadata: "Upgrade metadata.version, or reassign this replica while another one leads.",
 	recovery.OtherRepair: "It begins when that repair has finished.",

@@ -250,7 +250,7 @@ func (r *Repair) wait(f *Facts, d Defect, why State, now time.Time) Want {
 // awaitSource waits for a replica that has the records. Those of an inherited defect are given up if there is none.
 func (r *Repair) awaitSource(f *Facts, d Defect, why State, now time.Time) Want {
 	p := f.Partition
-	if !d.Kind.Inherited || why == NoLeader {
+	if !d.Kind.Inherited || p.Leader == model.NoBroker {
 		return r.wait(f, d, why, now)
 	}
 	conceded := d.Peers == LeaderConceded && len(p.ISR) == len(p.Replicas)

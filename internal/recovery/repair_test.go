@@ -95,6 +95,9 @@ func TestFirstStepOfARepair(t *testing.T) {
 		"no leader":                         {[]func(story){func(s story) { s.Partition.Leader = model.NoBroker }}, NoStep, NoLeader},
 		"no directories in the metadata":    {[]func(story){func(s story) { clear(s.Image.Features) }}, NoStep, OldMetadata},
 		"files that may be restored":        {[]func(story){func(s story) { s.Defects[0].Kind = Removed }}, NoStep, ""},
+		"withdrawn as the last in the ISR": {[]func(story){out(1), out(3), func(s story) {
+			s.Partition.Leader, s.Partition.Dirs[1] = model.NoBroker, model.DamagedDir
+		}}, NoStep, LastInISR},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newRepairStory(t)

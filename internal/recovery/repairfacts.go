@@ -13,6 +13,7 @@ type State string
 // The states. The empty one has nothing to report.
 const (
 	NoLeader       State = "no-leader"
+	LastInISR      State = "last-in-isr"
 	OnlyReplica    State = "only-in-sync-replica"
 	OldMetadata    State = "metadata-version"
 	OtherRepair    State = "another-repair"
@@ -29,6 +30,7 @@ const (
 
 var stateDescriptions = map[State]string{
 	NoLeader:       "the partition has no leader to fetch from",
+	LastInISR:      "no other replica is eligible to lead",
 	OnlyReplica:    "no other replica is in sync",
 	OldMetadata:    "metadata.version is below 3.7-IV2",
 	OtherRepair:    "another replica of the partition is being repaired",
@@ -104,6 +106,8 @@ func (f *Facts) spared() bool {
 // impossible returns why the replica can neither refetch nor yield its leadership, if so.
 func (f *Facts) impossible(d Defect) State {
 	switch {
+	case f.Partition.Leader == model.NoBroker && f.shownWithdrawn() && slices.Equal(f.Partition.ISR, []model.BrokerID{f.Self}):
+		return LastInISR // the others left while Apache Kafka's controller was accepting the withdrawal
 	case f.Partition.Leader == model.NoBroker:
 		return NoLeader
 	case len(f.othersInSync()) == 0:
