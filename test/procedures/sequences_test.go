@@ -74,6 +74,7 @@ func TestSequences(t *testing.T) {
 	names := short
 	if level.IsLong() {
 		names = append(slices.Sorted(maps.Keys(regressions)), "dedicated mirror drill switch+repeat failover",
+			"dedicated mirror promote failback switch", // topics that are new since the promotion keep their replication factor
 			"mirror copy-disks delete-records restore-disks failover failback",
 			"mirror copy-disks delete-records restore-disks move-leaders move-leaders switch",
 			"mirror copy-disks move-leaders move-leaders restore-disks failover failback",

@@ -151,6 +151,9 @@ func NewPlan(ctx context.Context, a *ops.Admin, f Options) (*Plan, error) {
 		return nil, err
 	}
 	p.SourceClusterID, p.Settings, p.acls = check.SourceClusterID, existing.Settings, check.Failback.ACLBaseline
+	if !p.exists { // the first sync creates the topics that are new since the failover, before an operator could alter the mirror
+		f.Settings.SourceReplication = check.Failback.Settings.SourceReplication || check.Failback.SettingsHidden
+	}
 	if !p.exists || reopens {
 		p.Settings = failbackSettings(f, check.Failback, promoted)
 	}
@@ -234,7 +237,7 @@ func selectPromoted(all []report.MirrorTopic, names []string) ([]report.MirrorTo
 	return slices.DeleteFunc(all, func(t report.MirrorTopic) bool { return len(names) > 0 && !slices.Contains(names, t.Topic) }), nil
 }
 
-// failbackSettings reverses the promoted mirror. Its replication factor and configs suit the other cluster, so they are not taken.
+// failbackSettings reverses the promoted mirror. Its fixed replication factor and configs suit only the other cluster.
 func failbackSettings(f Options, from *report.Mirror, topics []report.MirrorTopic) mirror.Settings {
 	s := from.Settings.Reverse(f.Settings)
 	if from.SettingsHidden {
