@@ -152,7 +152,7 @@ func NewPlan(ctx context.Context, a *ops.Admin, f Options) (*Plan, error) {
 	}
 	p.SourceClusterID, p.Settings, p.acls = check.SourceClusterID, existing.Settings, check.Failback.ACLBaseline
 	if !p.exists { // the first sync creates the topics that are new since the failover, before an operator could alter the mirror
-		f.Settings.SourceReplication = check.Failback.Settings.SourceReplication || check.Failback.SettingsHidden
+		f.Settings.SourceReplication = check.Failback.Settings.SourceReplication
 	}
 	if !p.exists || reopens {
 		p.Settings = failbackSettings(f, check.Failback, promoted)
