@@ -345,7 +345,7 @@ func (s *segment) truncateIndex(suffix string, size int64) error {
 	if err := truncateFileTo(s.env.fs, name, size, false); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return nil // somebody has removed it; see extendIndex
+	return nil // another program removed it; see extendIndex
 }
 
 // emptyIndex takes all entries out of an index file of the segment that is being
