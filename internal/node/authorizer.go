@@ -25,6 +25,14 @@ func authorizer(o Options, view api.ClusterView) api.Authorizer {
 	return security.NewAuthorizer(view, a.SuperUsers, a.AllowIfNone, o.Log.With("logger", security.AuditLogger))
 }
 
+// indexACLs builds the index before the broker is unfenced. Among thousands of reconnecting clients, the request that
+// built it would get little CPU time, while all others waited for it.
+func (b *brokers) indexACLs(*metadata.Image, *metadata.Delta) {
+	if z, ok := b.authorizer.(*security.Authorizer); ok {
+		z.Refresh()
+	}
+}
+
 // recordDenials lets diagnosis relate the denials of the broker's clients to changes of ACLs.
 func (b *brokers) recordDenials(o Options) {
 	z, ok := b.authorizer.(*security.Authorizer)

@@ -175,7 +175,7 @@ func (b *brokers) subscribe() {
 	trim := newTrimmer(func() { garbage.end(); debug.FreeOSMemory() })
 	b.hosting = hosting{hasPlace: b.lifecycle.HasPlace, isRegistered: b.lifecycle.RegisteredIn, began: make(chan struct{}),
 		to: []observer.Subscriber{garbage.saw, trim.hold, b.applyToTiering, b.broker.Apply,
-			b.groups.MetadataChanged, b.shareState.MetadataChanged, trim.saw}}
+			b.groups.MetadataChanged, b.shareState.MetadataChanged, b.indexACLs, trim.saw}}
 	b.observer.Subscribe(b.listing.onMetadata) // first, so that the listeners do not wait for the replicas
 	b.observer.Subscribe(b.txns.NoteElections) // before a replica leads
 	b.observer.Subscribe(b.hosting.onMetadata)

@@ -55,7 +55,7 @@ func (z *Authorizer) Ready(p acl.Principal) error {
 
 // Allows implements api.Authorizer.
 func (z *Authorizer) Allows(a *api.Action) bool {
-	d := z.policy().Decide(&a.Query)
+	d := z.policyFor(a.Principal).Decide(&a.Query)
 	z.audit.record(a, d)
 	if !d.Allowed && !a.Probe {
 		z.Denials.Denied(a.Query, d, time.Now())
@@ -65,12 +65,23 @@ func (z *Authorizer) Allows(a *api.Action) bool {
 
 // AllowsAny implements api.Authorizer.
 func (z *Authorizer) AllowsAny(a *api.Action) bool {
-	d := z.policy().DecideAny(&a.Query)
+	d := z.policyFor(a.Principal).DecideAny(&a.Query)
 	z.audit.record(a, d)
 	if !d.Allowed {
 		z.Denials.Denied(a.Query, d, time.Now())
 	}
 	return d.Allowed
+}
+
+// Refresh updates the index now, so that no request has to.
+func (z *Authorizer) Refresh() { z.policy() }
+
+// policyFor spares super users, such as the other brokers, the wait for an index that does not affect them.
+func (z *Authorizer) policyFor(p acl.Principal) *acl.Policy {
+	if z.rules.IsSuper(p) {
+		return &z.rules
+	}
+	return &z.policy().Policy
 }
 
 // policy returns the current policy. The first use after an ACL change applies that change to the index.

@@ -74,6 +74,19 @@ func TestAuthorizerFollowsTheMetadata(t *testing.T) {
 	}
 }
 
+func TestRequestsDoNotBuildTheIndex(t *testing.T) {
+	v := &view{metadata.Empty()}
+	z := NewAuthorizer(v, []acl.Principal{user("root")}, false, slog.New(slog.DiscardHandler))
+	v.replay(t, allowRead("alice", "orders"))
+	if root := ask("root", "orders", acl.Read); !z.Allows(root) || !z.AllowsAny(root) || z.now.Load().Index.Len() != 0 {
+		t.Error("a super user was denied, or has built the index")
+	}
+	z.Refresh()
+	if built := z.now.Load(); !z.Allows(ask("alice", "orders", acl.Read)) || z.now.Load() != built {
+		t.Error("after Refresh, a user was denied, or has built the index")
+	}
+}
+
 // The audit log uses Kafka's format, and client-supplied names cannot inject lines.
 func TestAuditLog(t *testing.T) {
 	var out bytes.Buffer
