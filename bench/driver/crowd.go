@@ -3,10 +3,12 @@ package driver
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,6 +30,9 @@ type Crowd struct {
 	lastErr       atomic.Pointer[error]
 	stop          context.CancelFunc
 	clients       sync.WaitGroup
+
+	probe     sync.Mutex
+	listening time.Time // when a probe last connected
 }
 
 // StartCrowd opens the connections. The first consumers of them each read the end of one partition; the others are idle.
@@ -62,6 +67,9 @@ func StartCrowd(ctx context.Context, addr string, connections, consumers int, to
 
 func (c *Crowd) connect(ctx context.Context, addr string, use func(*Conn) error) error {
 	nc, err := dial(ctx, addr)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		c.awaitListener(ctx, addr)
+	}
 	if err != nil {
 		return err
 	}
@@ -74,6 +82,24 @@ func (c *Crowd) connect(ctx context.Context, addr string, use func(*Conn) error)
 	c.authenticated.Add(1)
 	defer c.authenticated.Add(-1)
 	return use(conn)
+}
+
+// awaitListener probes a stopped broker for all clients, whose own attempts would take one of the brokers' cores.
+func (c *Crowd) awaitListener(ctx context.Context, addr string) {
+	rejected := time.Now()
+	c.probe.Lock()
+	defer c.probe.Unlock()
+	if c.listening.After(rejected) {
+		return
+	}
+	_ = poll(ctx, crowdTimeout, 100*time.Millisecond, func() error {
+		nc, err := dial(ctx, addr)
+		if err != nil {
+			return err
+		}
+		c.listening = time.Now()
+		return nc.Close()
+	})
 }
 
 // consume fetches from the broker's replica, whether it leads or follows, and continues at each response's high watermark.
@@ -91,8 +117,9 @@ func (c *Crowd) consume(conn *Conn, topic string, partition int32) error {
 		}
 		for _, t := range resp.(*kmsg.FetchResponse).Topics {
 			for _, p := range t.Partitions {
-				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-					return err
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil { // the replica is not back yet
+					c.lastErr.Store(&err)
+					time.Sleep(crowdFetchWait)
 				}
 				c.fetchedBytes.Add(int64(len(p.RecordBatches)))
 				position.FetchOffset = max(position.FetchOffset, p.HighWatermark)

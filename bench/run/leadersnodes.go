@@ -46,7 +46,11 @@ func (c *cluster) disrupt(ctx context.Context, kind string, id int32) (undo func
 }
 
 func (c *cluster) setMaintenance(ctx context.Context, n *node, verb string) error {
-	_, binary, _ := c.sys.command(n)
+	sys := c.sys
+	if wrapper, ok := sys.(referenceSystem); ok {
+		sys = wrapper.brokerSystem
+	}
+	_, binary, _ := sys.command(n)
 	cmd := exec.CommandContext(ctx, binary, "brokers", "maintenance", verb, fmt.Sprint(n.id), "--bootstrap-server", c.brokers[0])
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%v: %w: %s", cmd, err, out)

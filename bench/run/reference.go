@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -37,9 +36,10 @@ const (
 type referenceStep func(*referenceRun, context.Context) (metrics, error)
 
 var referenceSteps = map[string]referenceStep{"steady": (*referenceRun).steady, "acl": (*referenceRun).addACLs,
-	"restart": (*referenceRun).restart, "kill": (*referenceRun).kill, "disk": (*referenceRun).replaceDisk}
+	"maintenance": (*referenceRun).maintenance, "restart": (*referenceRun).restart,
+	"kill": (*referenceRun).kill, "disk": (*referenceRun).replaceDisk}
 
-const allReferenceSteps = "steady,acl,restart,kill,disk"
+const allReferenceSteps = "steady,acl,maintenance,restart,kill,disk"
 
 type referenceOptions struct {
 	percent, entries, recordBytes int
@@ -144,7 +144,7 @@ func referenceBroker(ctx context.Context, t *turn) (all metrics, err error) {
 }
 
 func (r *referenceRun) underLoad(ctx context.Context, step referenceStep) (m metrics, err error) {
-	if err := r.awaitLeaderships(ctx); err != nil {
+	if err := r.awaitLeaderships(ctx, r.share()); err != nil {
 		return nil, err
 	}
 	size := r.opt.reference
@@ -179,20 +179,6 @@ func (r *referenceRun) populate(ctx context.Context) error {
 		return err
 	}
 	return brokers.CommitGroups(ctx, r.topics, size.scaled(referenceGroups), int64(end))
-}
-
-// awaitLeaderships lets each step begin with the broker's share of the leaders.
-func (r *referenceRun) awaitLeaderships(ctx context.Context) error {
-	for deadline := time.Now().Add(referenceLimit); time.Now().Before(deadline); {
-		led, err := r.c.brokers.LeadershipsOf(ctx, r.topics, int32(r.n.id))
-		if share := len(r.topics) * referencePartitions / clusterSize; err == nil && led.Size() >= share && led.Size() <= share+1 {
-			return nil
-		}
-		if err := pause(ctx, time.Second); err != nil {
-			return err
-		}
-	}
-	return fmt.Errorf("broker %d does not lead a third of the partitions after %v", r.n.id, referenceLimit)
 }
 
 func (r *referenceRun) steady(ctx context.Context) (metrics, error) {
@@ -241,42 +227,22 @@ func (r *referenceRun) restart(ctx context.Context) (metrics, error) {
 	if err := pause(ctx, writeToAll); err != nil {
 		return nil, err
 	}
-	led, errLed := r.c.brokers.LeadershipsOf(ctx, r.topics, int32(r.n.id))
-	earlier, err := r.incompleteHandovers()
-	if err = errors.Join(err, errLed); err != nil {
+	stopped, err := r.countHandovers("of the shutdown", func() (metrics, error) {
+		begin, syncs := time.Now(), r.syncs.Hits()
+		err := r.n.p.Stop(referenceLimit)
+		return metrics{{"graceful shutdown, s", time.Since(begin).Seconds()}, {"syncs of the shutdown", float64(r.syncs.Hits() - syncs)}}, err
+	})
+	if err != nil {
 		return nil, err
 	}
-	begin, syncs := time.Now(), r.syncs.Hits()
-	if err := r.n.p.Stop(referenceLimit); err != nil {
-		return nil, err
-	}
-	m := metrics{{"graceful shutdown, s", time.Since(begin).Seconds()}, {"syncs of the shutdown", float64(r.syncs.Hits() - syncs)}}
-	if !r.isKafka() {
-		incomplete, err := r.incompleteHandovers()
+	started, err := r.countHandovers("of the return", func() (metrics, error) {
+		m, err := r.rejoin(ctx)
 		if err != nil {
 			return nil, err
 		}
-		m = append(m, metric{"incomplete handovers, %", 100 * float64(incomplete-earlier) / float64(led.Size())})
-	}
-	started, err := r.rejoin(ctx)
-	return append(m, started...), err
-}
-
-var incompleteHandover = regexp.MustCompile(`The handover of leader epoch (\d+) .*(bench-reference\d+-\d+)`)
-
-// incompleteHandovers counts each handover once, although the old leader and the successor may both log it.
-func (r *referenceRun) incompleteHandovers() (int, error) {
-	seen := map[[2]string]bool{}
-	for _, n := range r.c.nodes {
-		log, err := os.ReadFile(n.log)
-		if err != nil {
-			return 0, err
-		}
-		for _, match := range incompleteHandover.FindAllStringSubmatch(string(log), -1) {
-			seen[[2]string(match[1:])] = true
-		}
-	}
-	return len(seen), nil
+		return m, r.awaitLeaderships(ctx, r.share())
+	})
+	return append(stopped, started...), err
 }
 
 func (r *referenceRun) kill(ctx context.Context) (metrics, error) {
