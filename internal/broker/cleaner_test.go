@@ -187,12 +187,18 @@ func TestCleanersFollowTheSettings(t *testing.T) {
 		if dirty(0)+dirty(1)+dirty(2) != 0 {
 			t.Fatal("compacted faster than the throttle allows")
 		}
+		if waited := time.Since(n.CleanersBusySince()); waited < 80*time.Second || waited > 90*time.Second {
+			t.Fatalf("logs have waited for the cleaner for %v", waited)
+		}
 		n.apply(t, false, set("", "log.cleaner.io.max.bytes.per.second", ""))
 		pass(time.Minute)
 		for i := range int32(3) {
 			if dirty(i) != 120 {
 				t.Fatalf("a-%d is compacted up to %d", i, dirty(i))
 			}
+		}
+		if since := n.CleanersBusySince(); !since.IsZero() {
+			t.Fatalf("the idle cleaner is busy since %v", since)
 		}
 		// a-1 is dirtier than the others when the cleaner looks next.
 		n.apply(t, false, set("", "log.cleaner.threads", "0"))

@@ -179,6 +179,9 @@ func (b *Broker) Cleaning() (compactions int64, uncleanable []model.TopicPartiti
 	return b.disks.Cleaning()
 }
 
+// CleanersBusySince returns the time since which logs have been waiting for a cleaner, or the zero time.
+func (b *Broker) CleanersBusySince() time.Time { return b.disks.CleanersBusySince() }
+
 // Replicas lists the hosted replicas by topic and partition. The caller must not change the slice.
 func (b *Broker) Replicas() []*Replica { return b.disks.Replicas() }
 

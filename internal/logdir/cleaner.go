@@ -1,9 +1,11 @@
 package logdir
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +35,8 @@ type cleaners struct {
 		// compaction would make final. Bounded by the number of replicas.
 		uncleanable map[*Replica]time.Time // when it is tried again
 		ended       bool
+		// backlogSince is when a cleaner first had to leave other logs waiting; zero if the last one left none.
+		backlogSince time.Time
 	}
 }
 
@@ -48,6 +52,9 @@ func (c *cleaners) resize(n int) {
 	defer c.mu.Unlock()
 	if c.mu.ended {
 		return
+	}
+	if len(c.mu.stops) != n {
+		c.mu.backlogSince = time.Time{}
 	}
 	for len(c.mu.stops) > n {
 		last := len(c.mu.stops) - 1
@@ -120,9 +127,15 @@ func (c *cleaners) finishRebuilds() {
 }
 
 // take chooses the dirtiest log that needs it; it is busy until compact returns.
-func (c *cleaners) take() (best *Replica) {
-	now := c.ds.cfg.Now()
-	ratio := -1.0
+func (c *cleaners) take() *Replica { return c.claim(c.dirtyLogs()) }
+
+// dirtyLog is a log that needs compaction.
+type dirtyLog struct {
+	replica *Replica
+	ratio   float64
+}
+
+func (c *cleaners) dirtyLogs() (logs []dirtyLog) {
 	for _, r := range c.ds.hosted.list() {
 		if r.Dir().offline.Load() || !r.P.Log().Config().Compact || r.Dir().space.Take(0) != nil || r.isMoving() || !c.idle(r) {
 			continue
@@ -135,18 +148,27 @@ func (c *cleaners) take() (best *Replica) {
 		case errors.Is(err, commitlog.ErrClosed):
 		case err != nil:
 			c.failed(r, err)
-		case st.Needed && st.Ratio > ratio:
-			best, ratio = r, st.Ratio
+		case st.Needed:
+			logs = append(logs, dirtyLog{r, st.Ratio})
 		}
 	}
-	if best == nil {
-		return nil
-	}
+	return logs
+}
+
+// claim takes the dirtiest of the logs that are still idle. Cleaners wake up together, and so have the same list.
+func (c *cleaners) claim(logs []dirtyLog) *Replica {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.busy[best] || now.Before(c.mu.uncleanable[best]) { // another cleaner was quicker
+	logs = slices.DeleteFunc(logs, func(l dirtyLog) bool { return !c.idleLocked(l.replica) })
+	if len(logs) <= 1 {
+		c.mu.backlogSince = time.Time{}
+	} else if c.mu.backlogSince.IsZero() {
+		c.mu.backlogSince = c.ds.cfg.Now()
+	}
+	if len(logs) == 0 {
 		return nil
 	}
+	best := slices.MaxFunc(logs, func(a, b dirtyLog) int { return cmp.Compare(a.ratio, b.ratio) }).replica
 	c.mu.busy[best] = true
 	return best
 }
@@ -154,7 +176,18 @@ func (c *cleaners) take() (best *Replica) {
 func (c *cleaners) idle(r *Replica) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.idleLocked(r)
+}
+
+func (c *cleaners) idleLocked(r *Replica) bool {
 	return !c.mu.busy[r] && !c.ds.cfg.Now().Before(c.mu.uncleanable[r])
+}
+
+// CleanersBusySince returns the time since which logs have been waiting for a cleaner, or the zero time.
+func (ds *Dirs) CleanersBusySince() time.Time {
+	ds.cleaners.mu.Lock()
+	defer ds.cleaners.mu.Unlock()
+	return ds.cleaners.mu.backlogSince
 }
 
 // forget drops what is known of a replica that is deleted.
