@@ -1,7 +1,9 @@
 package mask
 
 import (
+	"hash/maphash"
 	"reflect"
+	"slices"
 	"strings"
 
 	"tidemark/internal/acl"
@@ -20,6 +22,10 @@ func Apply[T any](m *Mask, report T) (masked T, changed bool) {
 	return report, m.edits > before
 }
 
+// hashFields hold a report.ReaderKey or a report.ClientFamily, against which a principal could check a guessed name.
+// A hash does not show whether its names are hidden, so all are hashed again with the seed. Equal ones stay equal.
+var hashFields = []string{"Reader", "CaughtUp", "Family", "Fetchers"}
+
 // edit changes v in place, after replacing whatever it shares with a copy. field is the name of the
 // innermost struct field that contains v, and owner is that struct before the edit.
 func (m *Mask) edit(v reflect.Value, field string, owner reflect.Value) { // flat switch
@@ -31,6 +37,11 @@ func (m *Mask) edit(v reflect.Value, field string, owner reflect.Value) { // fla
 		if text := m.text(v.String(), field, owner); text != v.String() {
 			v.SetString(text)
 			m.edits++
+		}
+	case reflect.Uint32:
+		// Secrets needs only texts, and 0 means that there is no hash.
+		if slices.Contains(hashFields, field) && m.visit == nil && !v.IsZero() {
+			v.SetUint(max(1, maphash.Comparable(m.seed, v.Uint())>>32))
 		}
 	case reflect.Pointer:
 		if v.IsNil() {
@@ -53,8 +64,12 @@ func (m *Mask) edit(v reflect.Value, field string, owner reflect.Value) { // fla
 			return
 		}
 		out := reflect.MakeMapWithSize(v.Type(), v.Len())
+		keyField := ""
+		if slices.Contains(hashFields, field) {
+			keyField = field
+		}
 		for key, value := range v.Seq2() {
-			out.SetMapIndex(m.edited(key, "", owner), m.edited(value, field, owner))
+			out.SetMapIndex(m.edited(key, keyField, owner), m.edited(value, field, owner))
 		}
 		v.Set(out)
 	case reflect.Struct:

@@ -85,3 +85,24 @@ func TestCauseIsHiddenWithItsMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestHashesConfirmNoGuessedName(t *testing.T) {
+	const client = "consumer-theirs-1"
+	key, family := report.ReaderKey(client, "10.0.0.1", "theirs"), report.ClientFamily(client)
+	n := &report.Node{}
+	n.Stalled = []report.StalledGroup{{Group: "theirs", Topic: "theirs", Client: client, Reader: key, Family: family}, {}}
+	n.CaughtUp, n.Fetchers = map[uint32]int{key: 3}, []uint32{family}
+	m := New(acl.Caller{Allows: func(op acl.Operation, r acl.Resource, _ bool) bool { return op == acl.Describe && r.Name != "theirs" }},
+		metadata.Empty(), maphash.MakeSeed())
+	got, _ := Apply(m, n)
+	g := got.Stalled[0]
+	if g.Reader == key || g.Family == family || got.CaughtUp[key] != 0 || got.Fetchers[0] == family {
+		t.Errorf("a hash of hidden names is visible: %+v", got.Observations)
+	}
+	if got.CaughtUp[g.Reader] != 3 || got.Fetchers[0] != g.Family || got.Stalled[1].Reader != 0 {
+		t.Errorf("the diagnosis cannot match members with their fetches: %+v", got.Observations)
+	}
+	if len(Secrets(n, metadata.Empty())) == 0 || n.CaughtUp[key] != 3 || n.Fetchers[0] != family || n.Stalled[0].Reader != key {
+		t.Errorf("the original has changed: %+v", n.Observations)
+	}
+}
