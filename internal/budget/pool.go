@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -28,17 +27,25 @@ type Pool struct {
 		sync.Mutex
 		held, large     int64 // large is the one reservation above half of the limit
 		owners          map[Owner]account
-		queue           []*claim // by turn
-		turn            uint64   // of the latest grant
+		queue           queue // the first queuedPerOwner of each account.waiting
+		largeQueue      queue
+		waiting         int // claims
+		arrivals        uint64
+		turn            uint64 // of the latest grant
 		waits, rejected uint64
 	}
 }
 
+// queuedPerOwner bounds the claims that each grant has to skip while their owner holds its half. Thousands of connections
+// can have the same owner.
+const queuedPerOwner = 32
+
 // account exists while an owner has claims.
 type account struct {
-	claims int
-	held   int64
-	turn   uint64 // of its latest claim
+	claims  int
+	held    int64
+	turn    uint64 // of its latest claim
+	waiting queue  // except large claims
 }
 
 // claim is a reservation, or the wait for one.
@@ -46,6 +53,7 @@ type claim struct {
 	owner   Owner
 	n       int64
 	turn    uint64
+	arrival uint64
 	granted bool
 	ready   chan struct{} // closed when a claim that had to wait is granted
 }
@@ -102,12 +110,9 @@ func (p *Pool) claim(owner Owner, n int64, wait bool) (c *claim, granted bool, e
 	a := p.mu.owners[owner]
 	a.claims, a.turn = a.claims+1, max(a.turn, p.mu.turn)+1 // invariant 3
 	p.mu.owners[owner] = a
-	c = &claim{owner: owner, n: n, turn: a.turn}
-	at := len(p.mu.queue)
-	for at > 0 && p.mu.queue[at-1].turn > c.turn {
-		at--
-	}
-	p.mu.queue = slices.Insert(p.mu.queue, at, c)
+	p.mu.arrivals++
+	c = &claim{owner: owner, n: n, turn: a.turn, arrival: p.mu.arrivals}
+	p.enqueueLocked(c)
 	p.grantLocked()
 	switch {
 	case c.granted:
@@ -120,36 +125,67 @@ func (p *Pool) claim(owner Owner, n int64, wait bool) (c *claim, granted bool, e
 	return c, c.granted, nil
 }
 
+func (p *Pool) enqueueLocked(c *claim) {
+	p.mu.waiting++
+	if p.isLarge(c) {
+		p.mu.largeQueue.insert(c)
+		return
+	}
+	a := p.mu.owners[c.owner]
+	a.waiting = append(a.waiting, c) // it has the owner's latest turn
+	p.mu.owners[c.owner] = a
+	if len(a.waiting) <= queuedPerOwner {
+		p.mu.queue.insert(c)
+	}
+}
+
+// dequeueLocked ends the wait of c. The owner's next claim enters the queue, behind the place of c.
+func (p *Pool) dequeueLocked(c *claim) {
+	p.mu.waiting--
+	if p.isLarge(c) {
+		p.mu.largeQueue.remove(c)
+		return
+	}
+	a := p.mu.owners[c.owner]
+	if i, _ := a.waiting.search(c); i < queuedPerOwner && len(a.waiting) > queuedPerOwner {
+		p.mu.queue.insert(a.waiting[queuedPerOwner])
+	}
+	p.mu.queue.remove(c)
+	a.waiting.remove(c)
+	p.mu.owners[c.owner] = a
+}
+
 // grantLocked serves the queue in order. A claim that does not fit holds up those behind it, or smaller
 // ones would starve it, unless it waits only for its own owner or for another large claim.
 func (p *Pool) grantLocked() {
-	full := false
-	p.mu.queue = slices.DeleteFunc(p.mu.queue, func(c *claim) bool {
-		if p.isLarge(c) { // invariant 4
-			if p.mu.large > 0 {
-				return false
-			}
-			p.mu.large = c.n
-		} else {
-			a := p.mu.owners[c.owner]
-			if full || a.held+c.n > p.limit/2 {
-				return false
-			}
-			full = p.mu.held+c.n > p.limit || !p.inTotal.Fits(p.mu.held+c.n)
-			if full {
-				return false
-			}
-			a.held, p.mu.held = a.held+c.n, p.mu.held+c.n
-			p.mu.owners[c.owner] = a
+	if p.mu.large == 0 && len(p.mu.largeQueue) > 0 { // invariant 4
+		p.mu.large = p.mu.largeQueue[0].n
+		p.admitLocked(p.mu.largeQueue[0])
+	}
+	for i := 0; i < len(p.mu.queue); {
+		c := p.mu.queue[i]
+		a := p.mu.owners[c.owner]
+		if a.held+c.n > p.limit/2 {
+			i++
+			continue
 		}
-		c.granted = true
-		p.mu.turn = max(p.mu.turn, c.turn)
-		if c.ready != nil {
-			close(c.ready)
+		if p.mu.held+c.n > p.limit || !p.inTotal.Fits(p.mu.held+c.n) {
+			break
 		}
-		return true
-	})
+		a.held, p.mu.held = a.held+c.n, p.mu.held+c.n
+		p.mu.owners[c.owner] = a
+		p.admitLocked(c)
+	}
 	p.granted.Store(p.mu.held + p.mu.large)
+}
+
+func (p *Pool) admitLocked(c *claim) {
+	p.dequeueLocked(c)
+	c.granted = true
+	p.mu.turn = max(p.mu.turn, c.turn)
+	if c.ready != nil {
+		close(c.ready)
+	}
 }
 
 func (p *Pool) release(c *claim) {
@@ -178,13 +214,13 @@ func (p *Pool) remove(c *claim) {
 }
 
 func (p *Pool) removeLocked(c *claim) {
+	if !c.granted {
+		p.dequeueLocked(c)
+	}
 	a := p.mu.owners[c.owner]
-	switch {
-	case !c.granted:
-		p.mu.queue = slices.DeleteFunc(p.mu.queue, func(o *claim) bool { return o == c })
-	case p.isLarge(c):
+	if c.granted && p.isLarge(c) {
 		p.mu.large = 0
-	default:
+	} else if c.granted {
 		a.held, p.mu.held = a.held-c.n, p.mu.held-c.n
 	}
 	a.claims--
@@ -209,5 +245,5 @@ type Stats struct {
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Stats{p.name, p.limit, p.used(), len(p.mu.queue), p.mu.waits, p.mu.rejected}
+	return Stats{p.name, p.limit, p.used(), p.mu.waiting, p.mu.waits, p.mu.rejected}
 }

@@ -142,3 +142,32 @@ func TestTryReserveNeverQueues(t *testing.T) {
 		}
 	})
 }
+
+// Each release must grant one more claim, and visit only a few. Every seventh claim gives up.
+func TestTenTimesAsManyClaimsAsFit(t *testing.T) {
+	const fit = 200
+	p := NewPool("test", fit*mib, 0)
+	var claims []*claim
+	for i := range 10 * fit {
+		c, _, _ := p.claim(Owner{Principal: []string{"a", "b"}[i%2]}, mib, true)
+		claims = append(claims, c)
+	}
+	claims = slices.DeleteFunc(claims, func(c *claim) bool {
+		leaves := c.arrival%7 == 0
+		if leaves {
+			p.abandon(c)
+		}
+		return leaves
+	})
+	for i, c := range claims {
+		st := p.Stats()
+		running := int(st.Held / mib)
+		if !c.granted || running+st.Waiting != len(claims)-i || st.Waiting > fit && running != fit || len(p.mu.queue) > 2*queuedPerOwner {
+			t.Fatalf("claim %d: granted %t, with %d to visit: %+v", i, c.granted, len(p.mu.queue), st)
+		}
+		p.release(c)
+	}
+	if len(p.mu.owners)+len(p.mu.queue) > 0 {
+		t.Errorf("%d owners and %d claims remain", len(p.mu.owners), len(p.mu.queue))
+	}
+}

@@ -59,6 +59,7 @@ type Memory struct {
 	mu struct {
 		sync.Mutex
 		queue   []*turn // by rank
+		brokers []*turn // those of queue that are from brokers
 		beyond  bool    // a request exceeds the budget
 		next    uint64  // rank of the next request that begins to wait
 		servers []*Server
@@ -173,9 +174,9 @@ func (m *Memory) grantBrokersLocked() {
 	if m.account.Fits(m.limit) {
 		return
 	}
-	for i := 0; i < len(m.mu.queue); {
-		t := m.mu.queue[i]
-		if !t.broker || m.heldNow()+t.more > m.limit {
+	for i := 0; i < len(m.mu.brokers); {
+		t := m.mu.brokers[i]
+		if m.heldNow()+t.more > m.limit {
 			i++
 			continue
 		}
@@ -198,6 +199,9 @@ func (m *Memory) removeLocked(t *turn) bool {
 		return false
 	}
 	m.mu.queue = slices.Delete(m.mu.queue, i, i+1)
+	if t.broker {
+		m.mu.brokers = slices.DeleteFunc(m.mu.brokers, func(o *turn) bool { return o == t })
+	}
 	if m.waiting.Add(-1) == 0 {
 		m.waited.Add(int64(time.Since(m.mu.since)))
 	}
@@ -226,6 +230,11 @@ func (m *Memory) back() {
 	m.grantLocked()
 }
 
+func insertByRank(queue []*turn, t *turn) []*turn {
+	i, _ := slices.BinarySearchFunc(queue, t.rank, func(o *turn, rank uint64) int { return cmp.Compare(o.rank, rank) })
+	return slices.Insert(queue, i, t)
+}
+
 func (m *Memory) join(t *turn) {
 	m.throttled.Add(1)
 	now := time.Now()
@@ -234,8 +243,10 @@ func (m *Memory) join(t *turn) {
 		m.mu.since = now
 		m.watchLocked()
 	}
-	i, _ := slices.BinarySearchFunc(m.mu.queue, t.rank, func(o *turn, rank uint64) int { return cmp.Compare(o.rank, rank) })
-	m.mu.queue = slices.Insert(m.mu.queue, i, t)
+	m.mu.queue = insertByRank(m.mu.queue, t)
+	if t.broker {
+		m.mu.brokers = insertByRank(m.mu.brokers, t)
+	}
 	m.grantLocked()
 	tell := len(m.mu.queue) > 0 && now.Sub(m.mu.logged) > logEvery
 	if tell {

@@ -34,7 +34,7 @@ const (
 // another may take its slot (KIP-227, min.incremental.fetch.session.eviction.ms).
 const evictAfter = 120 * time.Second
 
-// victimSample is how many sessions are considered for a consumer. While the cache is full, each fetch of a consumer
+// victimSample is how many sessions are considered for eviction. While the cache is full, each fetch of a consumer
 // without a session tries again, under the lock that all other fetches need.
 const victimSample = 32
 
@@ -180,7 +180,8 @@ func (c *Cache) victim(s *Session, now time.Time) *Session {
 	onlyOwn := !s.Follower() && s.Owner == c.mu.consumers.Largest().Owner
 	seen := 0
 	for _, x := range c.mu.sessions { // from a random position
-		if seen++; seen > victimSample && !s.Follower() {
+		// A follower searches on until it has a consumer's slot.
+		if seen++; seen > victimSample && (!s.Follower() || best != nil && !best.Follower()) {
 			break
 		}
 		if idle == nil || older(x.LastFetch(), idle.LastFetch(), x.ID, idle.ID) {
