@@ -3,9 +3,10 @@ package audit
 import (
 	"encoding/json"
 	"hash/maphash"
-	"maps"
 	"sync"
 	"time"
+
+	"tidemark/internal/budget/sweep"
 )
 
 const (
@@ -19,7 +20,6 @@ const (
 type repeats struct {
 	mu       sync.Mutex
 	byTarget map[uint64]series
-	swept    time.Time
 }
 
 type series struct {
@@ -53,10 +53,7 @@ func (t *repeats) fold(r Record) Record {
 	target, request := targetHash(&r), requestHash(r)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.At.Sub(t.swept).Abs() > repeatWindow {
-		maps.DeleteFunc(t.byTarget, func(_ uint64, s series) bool { return r.At.Sub(s.last).Abs() > repeatWindow })
-		t.swept = r.At
-	}
+	sweep.Step(t.byTarget, func(s series) bool { return r.At.Sub(s.last).Abs() > repeatWindow })
 	s, tracked := t.byTarget[target]
 	if tracked && s.request == request && r.At.Sub(s.last).Abs() <= repeatWindow {
 		s.last, s.count = r.At, s.count+1

@@ -46,7 +46,7 @@ var subjects = []subject{
 		"share/shareconfig": 1, "share/sharestate": 1, "share/sharecoord": 3,
 	}},
 	{"API", "One handler per request, with its quota and memory", map[string]int{
-		"budget/fair": 0, "pattern": 0, "quota": 1, "budget": 2, "throttle": 3, "api": 4, "api/apitest": 4,
+		"budget/fair": 0, "pattern": 0, "quota": 1, "budget": 2, "budget/sweep": 2, "throttle": 3, "api": 4, "api/apitest": 4,
 		"api/authentication": 4, "api/cluster": 4, "api/configs": 4, "api/data": 4, "api/groups": 4, "api/nodes": 4,
 		"api/security": 4, "api/share": 4, "api/sharestate": 4, "api/topics": 4, "api/txn": 4,
 	}},

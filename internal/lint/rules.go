@@ -15,6 +15,8 @@ var rooms = []string{"api", "audit", "auth", "budget", "diagnosis", "tier", "mir
 
 // sameLayer lists, for layers in which packages may import each other, what each may import.
 var sameLayer = map[string][]string{
+	"diagnosis/sharefaults": {"budget/sweep"},
+
 	"mask":     {"acl", "metadata"},
 	"effect":   {"metadata"},
 	"handover": {"metadata"},

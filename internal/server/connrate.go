@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/budget/fair"
+	"tidemark/internal/budget/sweep"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/quota"
 )
@@ -108,9 +109,7 @@ func (g *Gate) checkIPRateLocked(ip netip.Addr) error {
 	now, w := g.now(), g.mu.limits.Window
 	r := g.mu.rates[ip]
 	if r == nil {
-		if len(g.mu.rates) >= ipsMax || now-g.mu.swept > 60_000 {
-			g.forgetLocked(now)
-		}
+		sweep.Step(g.mu.rates, func(r *quota.Rate) bool { return r.Idle(w, now) })
 		if len(g.mu.rates) >= ipsMax {
 			return nil
 		}
@@ -123,19 +122,6 @@ func (g *Gate) checkIPRateLocked(ip netip.Addr) error {
 		return &ipRateError{time.Duration(min(delay, w.Length)) * time.Millisecond}
 	}
 	return nil
-}
-
-// forgetLocked drops idle addresses, at most once per second.
-func (g *Gate) forgetLocked(now quota.Time) {
-	if now-g.mu.swept < 1000 {
-		return
-	}
-	g.mu.swept = now
-	for ip, r := range g.mu.rates {
-		if r.Idle(g.mu.limits.Window, now) {
-			delete(g.mu.rates, ip)
-		}
-	}
 }
 
 // reject closes a rejected connection. One that exceeded an IP rate quota is held open for the

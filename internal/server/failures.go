@@ -3,12 +3,12 @@ package server
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"math/bits"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
+	"tidemark/internal/budget/sweep"
 	"tidemark/internal/diagnosis/clientrates"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/wire"
@@ -46,7 +46,6 @@ const (
 type failureLog struct {
 	mu     sync.Mutex
 	series map[seriesKey]*series
-	swept  int64 // the second of the last sweep
 }
 
 type seriesKey struct {
@@ -92,9 +91,8 @@ func (l *failureLog) openLocked(k seriesKey, now time.Time) *series {
 	if l.series == nil {
 		l.series = map[seriesKey]*series{}
 	}
-	if len(l.series) >= seriesMax && l.swept != now.Unix() {
-		l.swept = now.Unix()
-		maps.DeleteFunc(l.series, func(_ seriesKey, s *series) bool { return now.Sub(s.Last) >= seriesGap })
+	if len(l.series) >= seriesMax {
+		sweep.Step(l.series, func(s *series) bool { return now.Sub(s.Last) >= seriesGap })
 	}
 	if len(l.series) >= seriesMax {
 		k = seriesKey{kind: k.kind, code: k.code}

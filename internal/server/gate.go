@@ -54,7 +54,6 @@ type Gate struct {
 		listeners  map[string]*listenerState
 		ips        IPRates
 		rates      map[netip.Addr]*quota.Rate // of addresses that have a limit
-		swept      quota.Time                 // when rates were last looked through
 		refused    uint64                     // for most, PerIP or IPRates
 		delayed    uint64                     // for Max or Rate
 		overflow   overflow

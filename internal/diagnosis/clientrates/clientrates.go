@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/budget/sweep"
 	"tidemark/internal/diagnosis/report"
 )
 
@@ -66,7 +67,6 @@ type Table struct {
 	mu      sync.Mutex
 	origin  time.Time
 	clients map[key]*counts
-	swept   int64 // the period of the last sweep
 }
 
 type key struct {
@@ -120,7 +120,7 @@ func (t *Table) periodOf(now time.Time) int64 { return int64(now.Sub(t.origin) /
 
 // openLocked finds the counts for a client that has none. // invariant 2
 func (t *Table) openLocked(k key, id string, at int64) *counts {
-	t.sweepLocked(at)
+	sweep.Step(t.clients, func(n *counts) bool { return n.idle(at) })
 	if len(t.clients) >= clientsMax {
 		if k.family = 0; t.clients[k] == nil && len(t.clients) >= clientsMax+hostsMax {
 			k, id = key{}, ""
@@ -133,13 +133,8 @@ func (t *Table) openLocked(k key, id string, at int64) *counts {
 	return t.clients[k]
 }
 
-// sweepLocked removes the clients with two empty periods, which can have no sustained rate while those are in the ring.
-func (t *Table) sweepLocked(at int64) {
-	if at > t.swept {
-		t.swept = at
-		maps.DeleteFunc(t.clients, func(_ key, n *counts) bool { return at-n.latest > 2 })
-	}
-}
+// idle reports whether a client has two empty periods. It can have no sustained rate while those are in the ring.
+func (n *counts) idle(at int64) bool { return at-n.latest > 2 }
 
 func (n *counts) advance(at int64) {
 	if by := int(min(at-n.latest, periods+1)); by > 0 {
@@ -187,7 +182,7 @@ func (t *Table) sustained(now time.Time) (out []report.ClientRates) {
 		return nil
 	}
 	at := t.periodOf(now)
-	t.sweepLocked(at)
+	maps.DeleteFunc(t.clients, func(_ key, n *counts) bool { return n.idle(at) })
 	for k, stored := range t.clients {
 		n := *stored // a copy, so that reading does not keep the client in the table
 		n.advance(at)

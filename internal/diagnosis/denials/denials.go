@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/budget/sweep"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
 )
@@ -36,7 +37,6 @@ type Log struct {
 
 	mu      sync.Mutex
 	series  map[acl.Query]*series
-	swept   time.Time
 	acls    acls
 	changes []change // the oldest first; replaced, never modified
 }
@@ -66,10 +66,8 @@ func (l *Log) Denied(q acl.Query, d acl.Decision, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.series[q]
-	if s == nil || now.Sub(s.last) >= seriesGap {
-		if now.Sub(l.swept) >= time.Second {
-			l.sweepLocked(now)
-		}
+	if s == nil || s.ended(now) {
+		sweep.Step(l.series, func(s *series) bool { return s.ended(now) })
 		if len(l.series) >= seriesMax && s == nil {
 			return
 		}
@@ -80,10 +78,7 @@ func (l *Log) Denied(q acl.Query, d acl.Decision, now time.Time) {
 	s.count++
 }
 
-func (l *Log) sweepLocked(now time.Time) {
-	l.swept = now
-	maps.DeleteFunc(l.series, func(_ acl.Query, s *series) bool { return now.Sub(s.last) >= seriesGap })
-}
+func (s *series) ended(now time.Time) bool { return now.Sub(s.last) >= seriesGap }
 
 // SetACLs installs the current ACLs. live is false while the broker replays old metadata, whose times are unknown.
 func (l *Log) SetACLs(current acls, live bool, now time.Time) {
@@ -114,7 +109,7 @@ func (l *Log) Recent(now time.Time) (out []report.Denial) {
 	}
 	var all []denial
 	l.mu.Lock()
-	l.sweepLocked(now)
+	maps.DeleteFunc(l.series, func(_ acl.Query, s *series) bool { return s.ended(now) })
 	for q, s := range l.series {
 		all = append(all, denial{q, *s})
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/budget/sweep"
 	"tidemark/internal/diagnosis/report"
 )
 
@@ -20,7 +21,6 @@ const (
 	clientsMax  = 2000
 	nameMax     = 200
 	forgetAfter = time.Hour
-	sweepEvery  = time.Minute
 )
 
 // Bytes are sums by reason.
@@ -75,7 +75,6 @@ type Table struct {
 		sync.RWMutex
 		clients map[Name]*Client
 		settled map[Series]Bytes // of clients that were forgotten, or counted for another group
-		swept   time.Time
 	}
 }
 
@@ -103,8 +102,8 @@ func (t *Table) Client(n Name) *Client {
 	if c = t.mu.clients[n]; c != nil {
 		return c
 	}
-	if now := t.now(); len(t.mu.clients) >= clientsMax && now.Sub(t.mu.swept) > sweepEvery {
-		t.sweepLocked(now)
+	if len(t.mu.clients) >= clientsMax {
+		t.sweepLocked(t.now())
 	}
 	if len(t.mu.clients) >= clientsMax { // invariant 1
 		return &t.others
@@ -117,16 +116,16 @@ func (t *Table) Client(n Name) *Client {
 
 func truncate(s string) string { return s[:min(len(s), nameMax)] }
 
-// sweepLocked evicts idle clients.
+// sweepLocked evicts some idle clients.
 func (t *Table) sweepLocked(now time.Time) {
-	t.mu.swept = now
-	for n, c := range t.mu.clients {
-		if now.Unix()-c.lastRead() > int64(forgetAfter/time.Second) {
+	sweep.Step(t.mu.clients, func(c *Client) bool {
+		idle := now.Unix()-c.lastRead() > int64(forgetAfter/time.Second)
+		if idle {
 			c.gone.Store(true)
 			t.settleLocked(c)
-			delete(t.mu.clients, n)
 		}
-	}
+		return idle
+	})
 }
 
 // settleLocked credits a client's bytes so far to its current series (invariant 3).

@@ -2,6 +2,8 @@ package readers
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,10 +38,10 @@ func TestNamesAreBounded(t *testing.T) {
 	if mine != clientsMax || others != 9*clientsMax {
 		t.Errorf("%d bytes by name and %d of others, want %d and %d", mine, others, clientsMax, 9*clientsMax)
 	}
-	old := table.Client(Name{ID: "0" + strings.Repeat("x", 1000), Rack: "a"})
+	old := slices.Collect(maps.Values(table.mu.clients))
 	now = now.Add(2 * forgetAfter)
-	if c := table.Client(Name{ID: "new"}); c.others || !old.Gone() {
-		t.Errorf("after two hours no entry is free: others %v, forgotten %v", c.others, old.Gone())
+	if c := table.Client(Name{ID: "new"}); c.others || !slices.ContainsFunc(old, (*Client).Gone) {
+		t.Errorf("after two hours no entry is free: others %v", c.others)
 	}
 	if after := table.Sums()[Series{Rack: "a"}][report.SameRack]; after != clientsMax {
 		t.Errorf("%d bytes after the clients were forgotten, want still %d", after, clientsMax)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/budget/sweep"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/model"
 )
@@ -49,7 +50,8 @@ func (t *Table) Failed(k Key, f report.ShareFault, err error, now time.Time) {
 	defer t.mu.Unlock()
 	s, known := t.faults[k]
 	if !known && len(t.faults) >= faultsMax {
-		if t.expireLocked(now, seriesGap); len(t.faults) >= faultsMax {
+		sweep.Step(t.faults, func(s series) bool { return now.Sub(s.last) > seriesGap })
+		if len(t.faults) >= faultsMax {
 			return
 		}
 	}
@@ -86,16 +88,12 @@ func (t *Table) Succeeded(k Key) {
 	t.size.Store(int32(len(t.faults)))
 }
 
-func (t *Table) expireLocked(now time.Time, age time.Duration) {
-	maps.DeleteFunc(t.faults, func(_ Key, s series) bool { return now.Sub(s.last) > age })
-	t.size.Store(int32(len(t.faults)))
-}
-
 // Recent returns at most report.MaxShareFaults, the most recent first.
 func (t *Table) Recent(now time.Time) (out []report.ShareFault) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.expireLocked(now, kept)
+	maps.DeleteFunc(t.faults, func(_ Key, s series) bool { return now.Sub(s.last) > kept })
+	t.size.Store(int32(len(t.faults)))
 	for _, s := range t.faults {
 		s.Seconds, s.Ago = s.last.Sub(s.first).Seconds(), now.Sub(s.last).Seconds()
 		out = append(out, s.ShareFault)
