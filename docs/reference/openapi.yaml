@@ -2526,6 +2526,12 @@ components:
           type:
             - array
             - "null"
+        omitted:
+          additionalProperties:
+            type: integer
+          type:
+            - object
+            - "null"
         openTransactions:
           items:
             $ref: '#/components/schemas/explain.OpenTxn'
@@ -2673,8 +2679,6 @@ components:
           type:
             - array
             - "null"
-        uncheckedOffsets:
-          type: integer
         unreachableEndpoints:
           items:
             $ref: '#/components/schemas/explain.UnreachableEndpoint'
@@ -2866,6 +2870,12 @@ components:
             $ref: '#/components/schemas/explain.Member'
           type:
             - array
+            - "null"
+        omitted:
+          additionalProperties:
+            type: integer
+          type:
+            - object
             - "null"
         rackAware:
           type: boolean

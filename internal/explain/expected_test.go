@@ -2,7 +2,6 @@ package explain
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -164,16 +163,6 @@ func TestGroupThatReadsToTheEndNeedsNoCommits(t *testing.T) {
 		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) != c.alerts {
 			t.Errorf("%s: %+v", name, a.Findings)
 		}
-	}
-}
-
-func TestPartialSurveyOfGroupsIsReported(t *testing.T) {
-	e := observedCluster()
-	e.Nodes[1].UncheckedOffsets = 70
-	e.stallsOn(1)
-	e.Nodes[2].Stalled = slices.Repeat(e.Nodes[2].Stalled, report.MaxGroups)
-	if got := fmt.Sprint(Explain(e, Scope{}).Unknown); !strings.Contains(got, "not check 70") || !strings.Contains(got, "only 20") {
-		t.Error(got)
 	}
 }
 

@@ -69,9 +69,10 @@ func Explain(e *Evidence, s Scope) Answer {
 	}
 	markAffected(q.findings)
 	sortFindings(q.findings)
+	limits := q.coverage()
 	a := Answer{Findings: renderAll(q.findings), Copying: q.copying(), Faults: e.Faults(), Symptoms: q.observed,
-		Unknown: slices.Concat(q.unknown(), q.uncheckedTransactions(), q.uncheckedGroups(), q.pendingLookups()), Links: q.allLinks,
-		Bootstrap: q.bootstrapAddress()}
+		Unknown: slices.Concat(q.unknown(), q.uncheckedTransactions(), q.pendingLookups(), limits), Links: q.allLinks,
+		Bootstrap: q.bootstrapAddress(), sizeLimits: len(limits)}
 	a.ReplicationLinks, a.Advertised, a.ClusterID = q.replicationLinks(), q.advertised(), e.ClusterID
 	a.Sentence, a.Healthy = q.verdict(a.Findings)
 	if !a.Healthy && !e.HideConfigValues {

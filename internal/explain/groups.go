@@ -231,23 +231,6 @@ func (q *inquiry) fetches(g report.StalledGroup) bool {
 	return false
 }
 
-// uncheckedGroups names the coordinators whose reports cover only some of their groups.
-func (q *inquiry) uncheckedGroups() (out []string) {
-	for id, n := range q.Nodes {
-		if n.UncheckedOffsets > 0 {
-			out = append(out, fmt.Sprintf("Broker %d has too many committed offsets, and does not check %d of them for stalls.", id,
-				n.UncheckedOffsets))
-		}
-		harmless := func(g report.StalledGroup) bool { return g.Client == "" || g.Seconds < q.stallLimit(g) }
-		if len(n.SlowGroups) >= report.MaxGroups || len(n.Stalled) >= report.MaxGroups && !slices.ContainsFunc(n.Stalled, harmless) {
-			out = append(out, fmt.Sprintf("Broker %d reports only %d stalled or slow groups. For all, run tidemark groups list.", id,
-				report.MaxGroups))
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
 // canStall reports whether a fault accounts for a stalled group. A slow broker does not stall what other brokers serve.
 func (q *inquiry) canStall(cause *draft, coordinator model.BrokerID, g report.StalledGroup) bool {
 	if cause.Severity != Critical && cause.Code != CodeNetwork {

@@ -24,6 +24,10 @@ func CrossRacks(racks map[model.BrokerID]string, reported map[model.BrokerID]*re
 		case racks[id] == "" && len(q.known) > 0:
 			out.Unknown = append(out.Unknown, fmt.Sprintf("cross-rack traffic on broker %d (broker.rack is not set)", id))
 		}
+		if r := reported[id]; r != nil && r.Omitted[report.ListMembers] > 0 {
+			out.Unknown = append(out.Unknown, fmt.Sprintf("the groups of %s (broker %d coordinates too many members)",
+				count(r.Omitted[report.ListMembers], "consumer", "consumers"), id))
+		}
 	}
 	q.members()
 	out.Reads = append(out.Reads, q.reads()...)

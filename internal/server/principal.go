@@ -16,3 +16,11 @@ func (s *Server) PrincipalOf(client net.Addr) (acl.Principal, bool) {
 	}
 	return acl.Principal{}, false
 }
+
+// ClientAddresses lists the remote addresses of the open connections.
+func (s *Server) ClientAddresses() (out []net.Addr) {
+	for _, c := range s.snapshot() {
+		out = append(out, c.RemoteAddr())
+	}
+	return out
+}

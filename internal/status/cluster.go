@@ -35,7 +35,7 @@ func (c *Collector) State() State {
 			s.Partitions[i].Await(copies)
 		}
 	}
-	s.Throttled = parts.throttled()
+	s.Throttled = parts.throttled(nil)
 	s.Events = c.Events()
 	if parts.Broker != nil {
 		racks := c.Racks()

@@ -182,6 +182,7 @@ type Collector struct {
 	unconsumed        history.Backlogs // of another survey
 	groupLag          history.GroupLag
 	uncheckedOffsets  atomic.Int64
+	omittedUnconsumed atomic.Int64
 	clients           history.Clients
 	lagTrends         history.LagTrends
 	shareWindows      history.ShareWindows

@@ -81,7 +81,7 @@ func copyLog(r *broker.Replica) CopyLog {
 func corruptReplicas(replicas []*broker.Replica) (all []report.CorruptReplica) {
 	for _, r := range replicas {
 		d, found := r.Defects().Find(func(d recovery.Defect) bool { return d.Reported() && !d.Kind.FilesRemoved })
-		if found && len(all) < report.MaxBehind && r.P.Failure() == nil {
+		if found && r.P.Failure() == nil {
 			all = append(all, report.CorruptReplica{Topic: r.P.TP().Topic, Partition: r.P.TP().Partition,
 				Offsets: report.Offsets{From: d.From, To: d.To}})
 		}
@@ -104,15 +104,14 @@ func repairs(b *broker.Broker, now time.Time) []report.Repair {
 			finished = append(finished, r)
 		}
 	}
-	all = append(all, finished...)
-	return all[:min(len(all), report.MaxBehind)]
+	return append(all, finished...)
 }
 
 func shortfalls(replicas []*broker.Replica) (all []report.Shortfall) {
 	for _, r := range replicas {
 		defects := r.FollowerDefects()
 		for _, id := range slices.Sorted(maps.Keys(defects)) {
-			if leads, _ := r.P.Leads(); leads && len(all) < report.MaxBehind {
+			if leads, _ := r.P.Leads(); leads {
 				all = append(all, report.Shortfall{Topic: r.P.TP().Topic, Partition: r.P.TP().Partition, Follower: id,
 					Offsets: report.Offsets{From: defects[id].From, To: defects[id].To}})
 			}

@@ -171,9 +171,14 @@ func copiesOf(img *metadata.Image, p *placed, logs map[model.BrokerID]CopyLogs) 
 const problemsMax = 100
 
 func (t *TopicDurability) addProblem(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); len(t.Problems) < problemsMax && !slices.Contains(t.Problems, text) {
-		t.Problems = append(t.Problems, text)
+	text := fmt.Sprintf(format, args...)
+	if len(t.Problems) > problemsMax || slices.Contains(t.Problems, text) {
+		return
 	}
+	if len(t.Problems) == problemsMax {
+		text = "further problems are not listed"
+	}
+	t.Problems = append(t.Problems, text)
 }
 
 func earlier(a, b time.Time) time.Time {

@@ -79,10 +79,14 @@ func (c *Collector) whatIf(ctx context.Context, without []string, topic string, 
 }
 
 // leaderless lists this broker's replicas of offline partitions.
-func leaderless(b *BrokerParts, img *metadata.Image) (out []report.Leaderless) {
+func leaderless(b *BrokerParts, img *metadata.Image, omitted report.Omitted) (out []report.Leaderless) {
 	for _, p := range b.Broker.Partitions() {
 		tp := p.TP()
-		if _, mp, ok := img.Partition(tp); !ok || mp.Leader != model.NoBroker || len(out) == report.MaxBehind {
+		if _, mp, ok := img.Partition(tp); !ok || mp.Leader != model.NoBroker {
+			continue
+		}
+		if len(out) == report.MaxBehind {
+			omitted.Add(report.ListReplicas, 1)
 			continue
 		}
 		out = append(out, report.Leaderless{Topic: tp.Topic, Partition: tp.Partition, HighWatermark: p.HighWatermark(),

@@ -51,12 +51,12 @@ func (c *Collector) sampleSigns(parts *Parts) (changed bool) {
 // surveySigns examines what costs more, or may wait for a disk.
 func (c *Collector) surveySigns(parts *Parts, shares report.Shares, now time.Time) {
 	b := parts.Broker
-	n := report.Node{Shares: shares, OpenTxns: openTxns(parts, now), Tier: tierReport(b.remoteStatus()),
+	n := report.Node{Shares: shares, OpenTxns: openTxns(parts, now), Tier: tierReport(b.remoteStatus(), nil),
 		Mirrors: &report.Mirrors{Partitions: b.Broker.MirrorStatus()}}
 	n.Stalled, n.SlowGroups = c.groupLag.Stalled(b.committed, now), c.groupLag.Slow()
-	n.Backlogs, n.Rebalancing = c.growingBacklogs(), b.Rebalances.Recent(now)
+	n.Backlogs, n.Rebalancing = c.growingBacklogs(nil), b.Rebalances.Recent(now)
 	n.Blocked = history.Blocked(b.Groups.BlockedRebalances(), now)
-	n.ThrottledClients = make([]report.ThrottledClient, len(parts.throttled()))
+	n.ThrottledClients = make([]report.ThrottledClient, len(parts.throttled(nil)))
 	for _, s := range parts.Servers {
 		for _, u := range s.Unanswered(awaitedAPIs, report.UnansweredAfter) {
 			n.Unanswered = append(n.Unanswered, report.Unanswered{Request: u.Request})

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"maps"
 	"net/url"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/session"
 )
 
 // localHighWatermark returns that of this broker's replica if it is in the ISR. Any other replica's is
@@ -70,20 +70,28 @@ func (b *BrokerParts) committed(id string, tp model.TopicPartition) model.Offset
 	return model.NoOffset
 }
 
-// readersMax bounds report.Observations.CaughtUp.
-const readersMax = 2000
+// readersMax bounds report.Observations.CaughtUp, to 20 topics for each of the default 1,000 fetch sessions.
+const readersMax = 20_000
 
-// caughtUp returns report.Observations.CaughtUp. Beyond readersMax, each report omits the same consumers.
-func (b *BrokerParts) caughtUp(now time.Time) map[uint32]int {
-	out := map[uint32]int{}
-	for _, c := range b.Sessions.CaughtUp(now) {
+// caughtUp returns report.Observations.CaughtUp. Beyond readersMax, each report omits the same entries: those of the
+// consumers with the most topics, of which one could displace all others.
+func caughtUp(all []session.CaughtUp, now time.Time, omitted report.Omitted) map[uint32]int {
+	seconds, byConsumer := map[uint32]int{}, map[string][]uint32{}
+	for _, c := range all {
 		key, ago := report.ReaderKey(c.Client.ID, c.Client.Host, c.Topic), int(now.Sub(c.At).Seconds())
-		if other, known := out[key]; key != 0 && (!known || ago < other) {
-			out[key] = ago
+		if other, known := seconds[key]; known {
+			seconds[key] = min(ago, other)
+		} else if key != 0 {
+			consumer := c.Client.ID + " " + c.Client.Host
+			seconds[key], byConsumer[consumer] = ago, append(byConsumer[consumer], key)
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(out))[min(len(out), readersMax):] {
-		delete(out, key)
+	for _, keys := range byConsumer {
+		slices.Sort(keys)
+	}
+	out := map[uint32]int{}
+	for _, key := range report.Keep(shortestFirst(byConsumer), readersMax, omitted, report.ListCaughtUp) {
+		out[key] = seconds[key]
 	}
 	return out
 }
@@ -112,7 +120,8 @@ func (c *Collector) surveyGroups(parts *Parts, due, now time.Time) time.Time {
 	for _, o := range positions {
 		tps = append(tps, o.Partition)
 	}
-	unconsumed := findUnconsumed(positions, img)
+	unconsumed, omitted := findUnconsumed(positions, img)
+	c.omittedUnconsumed.Store(int64(omitted))
 	for _, list := range unconsumed {
 		tps = append(tps, list...)
 	}

@@ -24,7 +24,7 @@ func (c *Collector) recordLoad(img *metadata.Image, replicas []history.Replica, 
 		for _, server := range c.parts.Load().Servers {
 			server.TakeTraffic(s.Clients)
 		}
-		c.clients.Add(s.Clients, c.throttledClients(c.parts.Load()), ended)
+		c.clients.Add(s.Clients, c.throttledClients(c.parts.Load(), nil), ended)
 	}
 	for client := range s.Clients {
 		s.Clients[client] /= ended.Sub(began).Seconds()
@@ -76,15 +76,16 @@ func (c *Collector) surveyBacklogs(b *BrokerParts, img *metadata.Image, now time
 	c.backlogs.Add(sizes, now)
 }
 
-func (c *Collector) growingBacklogs() []report.Backlog {
-	return append(c.backlogs.Growing(), c.unconsumed.Growing()...)
+func (c *Collector) growingBacklogs(omitted report.Omitted) []report.Backlog {
+	return append(report.Keep(c.backlogs.Growing(), report.MaxGroups, omitted, report.ListGroups),
+		report.Keep(c.unconsumed.Growing(), report.MaxGroups, omitted, report.ListGroups)...)
 }
 
 // unconsumedMax bounds the partitions without a position that are followed.
 const unconsumedMax = 5000
 
 // findUnconsumed needs all positions of each group that has any.
-func findUnconsumed(positions []group.Position, img *metadata.Image) history.Unconsumed {
+func findUnconsumed(positions []group.Position, img *metadata.Image) (_ history.Unconsumed, omitted int) {
 	return history.FindUnconsumed(positions, func(topic string) int {
 		if t := img.Topics.ByName[topic]; t != nil {
 			return len(t.Partitions)

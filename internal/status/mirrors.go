@@ -52,7 +52,7 @@ func (b *BrokerParts) mirrors() report.Mirrors {
 }
 
 // mirrorReport keeps the partitions that explain may have to mention. It is nil without mirrors.
-func mirrorReport(all report.Mirrors) *report.Mirrors {
+func mirrorReport(all report.Mirrors, omitted report.Omitted) *report.Mirrors {
 	if len(all.Partitions)+len(all.Syncs) == 0 {
 		return nil
 	}
@@ -62,7 +62,7 @@ func mirrorReport(all report.Mirrors) *report.Mirrors {
 	slices.SortStableFunc(kept, func(a, b mirror.Status) int {
 		return cmp.Or(report.MirrorUrgency(&b)-report.MirrorUrgency(&a), cmp.Compare(b.LagMs, a.LagMs))
 	})
-	kept = kept[:min(len(kept), report.MaxMirrorPartitions)]
+	kept = report.Keep(kept, report.MaxMirrorPartitions, omitted, report.ListMirrors)
 	for i := range kept {
 		kept[i].Aborted = nil
 	}

@@ -25,20 +25,24 @@ func (c *Collector) Node() *report.Node {
 	if parts := c.parts.Load(); parts != nil {
 		began := time.Now()
 		inspected := c.inspection.Start(diskPatience, func() *report.Node {
-			n := new(report.Node)
+			n := &report.Node{Omitted: report.Omitted{}}
 			c.inspect(parts, n)
 			return n
 		})
-		var observed report.Node
+		observed := report.Node{Omitted: report.Omitted{}}
 		c.observe(parts, &observed)
 		if n, ok := inspected(); ok {
 			*out = *n
 			observed.Blocked, observed.Stalled = n.Blocked, n.Stalled
+			for list, count := range n.Omitted { // concurrent reports share n
+				observed.Omitted.Add(list, count)
+			}
 		} else {
 			observed.Incomplete = true
 		}
-		out.Observations = observed.Observations
+		out.Observations, out.Omitted = observed.Observations, observed.Omitted
 		c.addCounters(parts, out)
+		limitLists(out)
 		out.ClockDoubt = c.clockDoubt()
 		out.TookMs = report.Milliseconds(time.Since(began))
 	}
@@ -71,12 +75,15 @@ func (c *Collector) addCounters(parts *Parts, out *report.Node) {
 		out.Rack = c.o.Rack
 	} else {
 		out.MisroutedReads = parts.Broker.Readers.Misrouted()
+		if parts.Broker.Readers.MisroutesOthers() {
+			out.Omitted.Add(report.ListMisrouted, 1)
+		}
 	}
 	out.StateLimits = parts.stateLimits(time.Now())
 	out.FailedLoads, out.UnreachableEndpoints = parts.failedLoads(), parts.unreachableEndpoints()
 	out.SessionLimits = parts.sessionLimits()
-	out.Events = c.nodeEvents(parts.image(), time.Now())
-	out.ThrottledClients = c.throttledClients(parts)
+	out.Events = c.nodeEvents(parts.image(), time.Now(), out.Omitted)
+	out.ThrottledClients = c.throttledClients(parts, out.Omitted)
 	if parts.Controller != nil {
 		out.ControllerLatency = c.controllerLatency.Recent(parts.Controller.times())
 		out.RebalanceSeconds = rebalanceSeconds(parts.Controller.Active.Settings())
@@ -93,15 +100,15 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 	if parts.Broker == nil {
 		return
 	}
-	out.Mirrors = mirrorReport(parts.Broker.mirrors())
+	out.Mirrors = mirrorReport(parts.Broker.mirrors(), out.Omitted)
 	out.Shares = c.surveyShares(parts.Broker)
-	out.Tier = tierReport(parts.Broker.remoteStatus())
+	out.Tier = tierReport(parts.Broker.remoteStatus(), out.Omitted)
 	now, full := time.Now(), c.fullSince()
 	for _, d := range c.nodeState(parts, parts.image()).Dirs {
 		out.Dirs = append(out.Dirs, report.Dir{Path: d.Path, ID: d.ID, Online: d.Online, Full: d.Full, Reason: d.Reason, Cause: d.cause,
 			Free: d.Free, Total: d.Total, Disk: d.Disk, Shortage: d.shortage, LogBytes: new(d.logBytes()),
 			Strays: d.Strays, StrayBytes: d.StrayBytes, StraysDisplaced: d.StraysDisplaced})
-		for _, r := range d.failed[:min(len(d.failed), report.MaxBehind)] {
+		for _, r := range d.failed {
 			f := report.FailedReplica{Topic: r.TP.Topic, Partition: r.TP.Partition, Reason: r.Err.Error(), Online: r.Online,
 				Cause: report.FileCause(r.Err), SkipFile: r.SkipFile}
 			if r.Gap != nil {
@@ -117,7 +124,7 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 	out.Repairs = repairs(parts.Broker.Broker, now)
 	out.Shortfalls = shortfalls(parts.Broker.Broker.Replicas())
 	out.ReplicationLinks = parts.Broker.Sessions.Paths(now)
-	out.Leaderless = leaderless(parts.Broker, parts.image())
+	out.Leaderless = leaderless(parts.Broker, parts.image(), out.Omitted)
 	out.OpenTxns, out.PartialCommits = openTxns(parts, now), parts.Broker.partialCommits()
 	acks := c.scanLeaders(parts.Broker, out)
 	out.SlowWrites, out.Missed = parts.Broker.Slow.Since(now.Add(-slowWriteWindow)), parts.Broker.Missed.Recent(now)
@@ -234,12 +241,20 @@ func stillFenced(e *journal.Event, img *metadata.Image) bool {
 	return e.Kind == journal.Fenced && b != nil && b.Fenced && b.Epoch == e.BrokerEpoch
 }
 
-func (c *Collector) nodeEvents(img *metadata.Image, now time.Time) (out []report.NodeEvent) {
+func (c *Collector) nodeEvents(img *metadata.Image, now time.Time, omitted report.Omitted) (out []report.NodeEvent) {
 	j := c.o.Events.journal
-	all := slices.Concat(j.Retained(), j.Events(journal.Filter{Kinds: reportedKinds, Newest: eventsMax}),
-		j.Events(journal.Filter{Kinds: []journal.Kind{journal.Note}, Reason: journal.SuddenRetention, Newest: eventsMax}),
-		j.Events(journal.Filter{Kinds: []journal.Kind{journal.Registered}, Reason: report.OlderDirectories, Newest: eventsMax}),
-		j.Events(journal.Filter{Kinds: []journal.Kind{journal.Note}, Reason: journal.KeptInLostFound, Newest: eventsMax}))
+	newest := func(reason string, kinds ...journal.Kind) []journal.Event {
+		events := j.Events(journal.Filter{Kinds: kinds, Reason: reason, Newest: eventsMax + 1})
+		if len(events) <= eventsMax {
+			return events
+		}
+		if now.Sub(events[0].At) < eventsFor {
+			omitted.Add(report.ListEvents, 1)
+		}
+		return events[1:]
+	}
+	all := slices.Concat(j.Retained(), newest("", reportedKinds...), newest(journal.SuddenRetention, journal.Note),
+		newest(report.OlderDirectories, journal.Registered), newest(journal.KeptInLostFound, journal.Note))
 	slices.SortFunc(all, func(x, y journal.Event) int { return cmp.Compare(x.Seq, y.Seq) })
 	for _, e := range all {
 		window := eventsFor
@@ -312,9 +327,7 @@ func (t topicAcks) with(more []partition.AckSum, waiting int) topicAcks {
 	return t
 }
 
-// waitsMax limits the report to the topics with the longest total wait.
-const waitsMax = 100
-
+// waits lists the topics with the longest total wait first.
 func waits(acks map[string]topicAcks) []report.Wait {
 	var out []report.Wait
 	for _, topic := range slices.Sorted(maps.Keys(acks)) {
@@ -325,7 +338,10 @@ func waits(acks map[string]topicAcks) []report.Wait {
 	slices.SortStableFunc(out, func(a, b report.Wait) int {
 		return cmp.Compare(b.MeanMs*float64(b.Acks), a.MeanMs*float64(a.Acks))
 	})
-	return out[:min(len(out), waitsMax)]
+	if len(out) > waitsMax { // busy topics must not displace a slow one
+		slices.SortStableFunc(out[waitsMax/2:], func(a, b report.Wait) int { return cmp.Compare(b.MeanMs, a.MeanMs) })
+	}
+	return out
 }
 
 func waitOf(topic string, acks topicAcks) (w report.Wait, any bool) {

@@ -28,7 +28,7 @@ func TestNotesLeaveRoomForOtherEvents(t *testing.T) {
 		emit(journal.Note, "other")
 	}
 	var got []string
-	for _, e := range c.nodeEvents(metadata.Empty(), time.Now()) {
+	for _, e := range c.nodeEvents(metadata.Empty(), time.Now(), nil) {
 		got = append(got, e.Kind)
 	}
 	if len(got) != 2 || got[1] != string(journal.Fenced) {

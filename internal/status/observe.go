@@ -48,7 +48,7 @@ func (c *Collector) observe(parts *Parts, out *report.Node) {
 	out.Clients, out.Denials = c.o.Requests.BusiestClients(now), c.o.Denials.Recent(now)
 	out.Restarts, out.Exits = c.restartsAndExits(now)
 	out.Traffic, out.SlowGroups, out.Forecast = c.traffic.Busiest(), c.groupLag.Slow(), c.freeSpace.Forecast()
-	out.Load, out.Backlogs = c.load.Report(now), c.growingBacklogs()
+	out.Load, out.Backlogs = c.load.Report(now), c.growingBacklogs(out.Omitted)
 	if out.MetadataLog = c.metadataLog(parts); c.o.OwnChanges != nil {
 		out.Changes = c.o.OwnChanges()
 	}
@@ -68,20 +68,22 @@ func (c *Collector) observe(parts *Parts, out *report.Node) {
 				if !slices.Contains(out.ListenersInUse, s.Listener()) {
 					out.ListenersInUse = append(out.ListenersInUse, s.Listener())
 				}
-			} else if len(out.Stranded) < strandedMax {
+			} else {
 				out.Stranded = append(out.Stranded,
 					report.Stranded{Listener: s.Listener(), Host: b.Host.String(), ClientID: b.ClientID, Requests: b.Requests})
 			}
 		}
 	}
+	slices.SortStableFunc(out.Stranded, func(a, b report.Stranded) int { return b.Requests - a.Requests })
 	if parts.Broker != nil {
 		out.Rebalancing, out.Assignments = parts.Broker.Rebalances.Recent(now), c.assignments.Idle()
-		out.LongCommits, out.Fetchers, out.CaughtUp = parts.Broker.longCommits(), c.clients.Fetchers(), parts.Broker.caughtUp(now)
-		out.UncheckedOffsets = int(c.uncheckedOffsets.Load())
+		out.LongCommits, out.Fetchers = parts.Broker.longCommits(), c.clients.Fetchers()
+		out.CaughtUp = caughtUp(parts.Broker.Sessions.CaughtUp(now), now, out.Omitted)
+		out.Omitted.Add(report.ListRebalances, parts.Broker.Rebalances.Forgotten(now))
+		out.Omitted.Add(report.ListOffsets, int(c.uncheckedOffsets.Load()))
+		out.Omitted.Add(report.ListUnconsumed, int(c.omittedUnconsumed.Load()))
 	}
 }
-
-const strandedMax = 20
 
 // observeHealth adds the disks' activity and the broker's own assessment.
 func (c *Collector) observeHealth(parts *Parts, out *report.Node) {

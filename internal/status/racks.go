@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/diagnosis/readers"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
+	"tidemark/internal/group"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -25,18 +26,22 @@ func (c *Collector) Readers() *report.Readers {
 		return nil
 	}
 	b := parts.Broker
-	out := &report.Readers{RackAware: b.RackAware, Reads: b.Readers.Reads(), Members: []report.Member{}}
+	out := &report.Readers{RackAware: b.RackAware, Reads: b.Readers.Reads(), Omitted: report.Omitted{}}
 	groups, _ := b.Groups.List(nil, nil)
+	out.Members = listMembers(groups, b.Groups.Members, out.Omitted)
+	return out
+}
+
+// listMembers omits members of the largest groups beyond membersMax.
+func listMembers(groups []group.Listing, membersOf func(string) []group.MemberDescription, omitted report.Omitted) []report.Member {
+	byGroup := map[string][]report.Member{}
 	for _, g := range groups {
-		for _, m := range b.Groups.Members(g.Group) {
-			if len(out.Members) == membersMax {
-				return out
-			}
-			out.Members = append(out.Members, report.Member{Group: g.Group, ClientID: m.ClientID,
-				Host: strings.TrimPrefix(m.ClientHost, "/")})
+		for _, m := range membersOf(g.Group) {
+			byGroup[g.Group] = append(byGroup[g.Group],
+				report.Member{Group: g.Group, ClientID: m.ClientID, Host: strings.TrimPrefix(m.ClientHost, "/")})
 		}
 	}
-	return out
+	return report.Keep(shortestFirst(byGroup), membersMax, omitted, report.ListMembers)
 }
 
 // Racks explains cross-rack reads in the whole cluster.

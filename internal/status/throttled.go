@@ -2,6 +2,8 @@ package status
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,9 +36,10 @@ func (p *Parts) usage(most int) (all []throttle.Usage) {
 	return all
 }
 
-func (p *Parts) throttled() (out []Throttled) {
-	for _, u := range p.usage(shownThrottled) {
-		if u.Delay > 0 {
+func (p *Parts) throttled(omitted report.Omitted) (out []Throttled) {
+	for _, m := range p.Meters {
+		delayed := slices.DeleteFunc(m.Usage(math.MaxInt), func(u throttle.Usage) bool { return u.Delay <= 0 })
+		for _, u := range report.Keep(delayed, shownThrottled, omitted, report.ListThrottled) {
 			out = append(out, Throttled{Quota: u.Kind.String(), User: u.Owner.User, ClientID: u.Owner.ClientID, Limit: u.Limit,
 				Rate: u.Rate, DelayMs: u.Delay.Milliseconds(), Share: u.Share, Text: throttleMessage(u)})
 		}
@@ -44,8 +47,8 @@ func (p *Parts) throttled() (out []Throttled) {
 	return out
 }
 
-func (c *Collector) throttledClients(parts *Parts) (out []report.ThrottledClient) {
-	for _, t := range parts.throttled() {
+func (c *Collector) throttledClients(parts *Parts, omitted report.Omitted) (out []report.ThrottledClient) {
+	for _, t := range parts.throttled(omitted) {
 		h := report.ThrottledClient{Client: t.User, Quota: t.Quota, DelayMs: t.DelayMs, Share: t.Share, Text: t.Text,
 			User: t.User, ClientID: t.ClientID}
 		if t.ClientID != "" {

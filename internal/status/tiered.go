@@ -52,7 +52,7 @@ func tierFault(op report.TierOperation, topic string, partition int32, f *remote
 		Since: f.Since, Last: f.Last}
 }
 
-func tierReport(s *remotelog.Status) *report.Tier {
+func tierReport(s *remotelog.Status, omitted report.Omitted) *report.Tier {
 	if s == nil {
 		return nil
 	}
@@ -61,6 +61,8 @@ func tierReport(s *remotelog.Status) *report.Tier {
 		if f != nil && counts[op] < report.MaxTierFaults {
 			counts[op]++
 			out.Faults = append(out.Faults, tierFault(op, topic, partition, f))
+		} else if f != nil {
+			omitted.Add(report.ListTierFaults, 1)
 		}
 	}
 	add(report.TierCheck, "", 0, s.StoreFailure)
@@ -80,13 +82,15 @@ func tierReport(s *remotelog.Status) *report.Tier {
 		add(report.TierCheck, p.Topic, p.Index, p.Check)
 		add(report.TierCopyBack, p.Topic, p.Index, p.CopyBack)
 		add(report.TierDelete, p.Topic, p.Index, p.Expiry)
-		if f := p.EndedRead; f != nil && time.Since(f.Last) < report.TierEndedFor && len(out.Ended) < report.MaxTierFaults {
+		if f := p.EndedRead; f != nil && time.Since(f.Last) < report.TierEndedFor {
 			out.Ended = append(out.Ended, tierFault(report.TierRead, p.Topic, p.Index, f))
 		}
-		if p.AbandonedFrom < p.AbandonedTo && len(out.Diverged) < report.MaxTierFaults {
+		if p.AbandonedFrom < p.AbandonedTo {
 			out.Diverged = append(out.Diverged,
 				report.TierDiverged{Topic: p.Topic, Partition: p.Index, Start: p.AbandonedFrom, End: p.AbandonedTo})
 		}
 	}
+	out.Ended = report.Keep(out.Ended, report.MaxTierFaults, omitted, report.ListTierFaults)
+	out.Diverged = report.Keep(out.Diverged, report.MaxTierFaults, omitted, report.ListTierFaults)
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"tidemark/internal/diagnosis/report"
@@ -19,9 +20,8 @@ import (
 
 const (
 	// txnQueryMax keeps a query within the path limit of a status request: about 100 partitions.
-	txnQueryMax  = 4000
-	openTxnsMax  = 1000
-	txnGroupsMax = 20 // per partition and group coordinator
+	txnQueryMax = 4000
+	openTxnsMax = 1000
 	// activeGroupFor is how long after its last commit a group without members counts as active.
 	activeGroupFor = time.Hour
 )
@@ -30,7 +30,7 @@ func oldestFirst(a, b report.OpenTxn) int {
 	return cmp.Or(a.Since.Compare(b.Since), a.TP().Compare(b.TP()))
 }
 
-// openTxns lists the transactions that may have held back a leader partition for long.
+// openTxns lists the transactions that may have held back a leader partition for long, the oldest first.
 func openTxns(parts *Parts, now time.Time) (out []report.OpenTxn) {
 	b, isConnected := parts.Broker, connectionLookup(parts)
 	for _, p := range b.Broker.Partitions() {
@@ -60,30 +60,30 @@ func openTxns(parts *Parts, now time.Time) (out []report.OpenTxn) {
 		}
 	}
 	slices.SortFunc(out, oldestFirst)
-	return out[:min(len(out), openTxnsMax)]
+	return out
 }
 
-// connectionLookup returns whether a client's connection is open. It searches the connections once for each client.
+// connectionLookup returns whether a client's connection is open. It lists the connections at most once.
 func connectionLookup(parts *Parts) func(net.Addr) bool {
-	open := map[string]bool{}
-	return func(client net.Addr) bool {
-		address := client.String()
-		if _, known := open[address]; !known {
-			for _, s := range parts.Servers {
-				_, found := s.PrincipalOf(client)
-				open[address] = open[address] || found
+	open := sync.OnceValue(func() map[string]bool {
+		addresses := map[string]bool{}
+		for _, s := range parts.Servers {
+			for _, client := range s.ClientAddresses() {
+				addresses[client.String()] = true
 			}
 		}
-		return open[address]
-	}
+		return addresses
+	})
+	return func(client net.Addr) bool { return open()[client.String()] }
 }
 
+// longCommits has no limit of its own, because the consumers of an omitted topic would count as stalled.
 func (b *BrokerParts) longCommits() (out []report.LongCommit) {
 	topics := b.Transactions.LongCommits()
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		out = append(out, report.LongCommit{Topic: topic, Seconds: topics[topic].Round(time.Second).Seconds()})
 	}
-	return out[:min(len(out), openTxnsMax)]
+	return out
 }
 
 func (b *BrokerParts) partialCommits() (out []report.PartialCommit) {
@@ -166,10 +166,10 @@ func (c *Collector) TxnReport(keys []report.TxnKey) report.TxnReport {
 	for _, d := range open {
 		owners[d.Producer.ID] = d
 	}
-	groups := b.waitingGroups(keys)
+	groups, stalled := b.waitingGroups(keys), c.groupLag.Stalled(b.committed, time.Now())
 	for i, k := range keys {
 		f, d := &out.Facts[i], owners[k.ProducerID]
-		f.Groups = groups[k.TP()][:min(len(groups[k.TP()]), txnGroupsMax)]
+		f.Groups = limitWaitingGroups(groups[k.TP()], stalled)
 		if slices.Contains(d.Partitions, k.TP()) {
 			f.Owner = &report.TxnOwner{ID: d.ID, State: d.State.String(), Decided: d.State != txn.Ongoing,
 				Started: time.UnixMilli(d.Started), TimeoutMs: d.TimeoutMillis, Updated: time.UnixMilli(d.Updated)}
@@ -181,6 +181,22 @@ func (c *Collector) TxnReport(keys []report.TxnKey) report.TxnReport {
 		}
 	}
 	return out
+}
+
+// limitWaitingGroups keeps the stalled groups first, which would otherwise be blamed for waiting.
+func limitWaitingGroups(groups []string, stalled []report.StalledGroup) []string {
+	if len(groups) <= report.MaxGroups {
+		return groups
+	}
+	var first, rest []string
+	for _, name := range groups {
+		if slices.ContainsFunc(stalled, func(g report.StalledGroup) bool { return g.Group == name }) {
+			first = append(first, name)
+		} else {
+			rest = append(rest, name)
+		}
+	}
+	return append(first, rest...)[:report.MaxGroups]
 }
 
 // waitingGroups finds the active groups whose committed offset is not beyond a transaction's start.

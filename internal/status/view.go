@@ -100,7 +100,7 @@ func (c *Collector) view(q ViewQuery) View {
 	}
 	shown := slices.DeleteFunc(q.choose(all), hidden)
 	v.Matching = len(shown)
-	v.Throttled = parts.throttled()
+	v.Throttled = parts.throttled(nil)
 	v.Throttled = v.Throttled[:min(len(v.Throttled), viewThrottled)]
 	var end int
 	v.First, end = q.window(len(shown))

@@ -132,9 +132,11 @@ func thousands(n int) string {
 	return s
 }
 
+type fixedLimit struct{ file, name, value, page string }
+
 // fixed are the limits that no setting changes, in the order of their table in
 // docs/reference/limits.md: where each is in the code, and how the page writes it.
-var fixed = []struct{ file, name, value, page string }{
+var fixed = []fixedLimit{
 	{"wire/decode.go", "bodyMax", "32 << 20", "32 MiB"},
 	{"wire/shape.go", "memoryMax", "192 << 20", "192 MiB"},
 	{"record/decompress.go", "DefaultMaxDecompressed", "256 << 20", "256 MiB"},
@@ -148,11 +150,46 @@ var fixed = []struct{ file, name, value, page string }{
 	{"api/cluster/creator.go", "maxPendingName", "1000", "1,000"},
 	{"throttle/meters.go", "countersMin", "20_000", "20,000 to 200,000"},
 	{"server/connrate.go", "ipsMax", "20_000", "20,000"},
+	{"coordinator/producerid.go", "idWaitersMax", "1000", "1,000"},
+	{"server/handshakes.go", "unauthenticatedMin", "1000", "At least 1,000, by [request memory](#request-memory)"},
+	{"session/cache.go", "victimSample", "32", "32"},
+	{"server/authfailures.go", "failuresKept", "10_000", "10,000"},
+	{"audit/repeats.go", "seriesMax", "20_000", "20,000"},
+	{"commitlog/activeindex.go", "maxHeapEntries", "256", "256"},
+}
+
+var diagnosisLimits = []fixedLimit{
+	{"status/lag.go", "positionsMax", "500_000", "500,000"},
+	{"status/load.go", "unconsumedMax", "5000", "5,000"},
+	{"status/lag.go", "readersMax", "20_000", "20,000"},
+	{"diagnosis/history/rebalances.go", "groupsTracked", "500", "1,000"},
+	{"diagnosis/report/observations.go", "MaxGroups", "500, 20", "20 each"},
+	{"status/racks.go", "membersMax", "10_000", "10,000"},
+	{"diagnosis/readers/readers.go", "clientsMax", "2000", "2,000"},
+	{"status/transactions.go", "openTxnsMax", "1000", "1,000"},
+	{"diagnosis/report/node.go", "MaxBehind", "2000", "2,000 each"},
+	{"diagnosis/report/mirrors.go", "MaxMirrorItems", "500, 100", "500"},
+	{"diagnosis/report/tiered.go", "MaxTierFaults", "100", "100"},
+	{"status/omitted.go", "waitsMax", "100", "100 each"},
+	{"diagnosis/report/node.go", "MaxMissed", "100", "100"},
+	{"status/node.go", "eventsMax", "200", "200"},
+	{"status/omitted.go", "strandedMax", "20", "20"},
+	{"server/failures.go", "seriesMax", "256", "256 each"},
+	{"diagnosis/clientrates/clientrates.go", "hostsMax", "2048, 256", "2,048"},
+	{"diagnosis/history/clients.go", "clientsMax", "20_000", "20,000"},
+	{"txn/txncoord/durations.go", "applicationsMax", "1 << 12", "4,096"},
+	{"diagnosis/history/traffic.go", "topicsReported", "20", "20"},
+	{"status/measure.go", "usageMax", "200", "200"},
 }
 
 // The documented fixed limits match the constants in the code.
 func TestFixedLimits(t *testing.T) {
-	_, table, _ := between(t, read(t, "docs/reference/limits.md"), "fixed limits")
+	checkFixedLimits(t, "fixed limits", fixed)
+	checkFixedLimits(t, "diagnosis limits", diagnosisLimits)
+}
+
+func checkFixedLimits(t *testing.T, name string, fixed []fixedLimit) {
+	_, table, _ := between(t, read(t, "docs/reference/limits.md"), name)
 	rows := strings.Split(strings.TrimSpace(table), "\n")
 	if len(rows) != len(fixed)+2 {
 		t.Fatalf("%d rows for %d limits", len(rows)-2, len(fixed))

@@ -84,5 +84,5 @@ func (b *Backlogs) Growing() (out []report.Backlog) {
 		return cmp.Or(cmp.Compare(b.Grown, a.Grown), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Group, b.Group),
 			cmp.Compare(a.Topic, b.Topic))
 	})
-	return out[:min(len(out), groupsReported)]
+	return out
 }

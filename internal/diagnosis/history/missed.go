@@ -15,10 +15,7 @@ type Missed struct {
 	list Window[report.Missed] // one for each partition of a client
 }
 
-const (
-	missedMax = 100
-	missedFor = 10 * time.Minute
-)
+const missedFor = 10 * time.Minute
 
 // Add records m, replacing an earlier entry for the same client and partition.
 func (s *Missed) Add(m report.Missed) {
@@ -28,7 +25,7 @@ func (s *Missed) Add(m report.Missed) {
 	s.list = slices.DeleteFunc(s.list, func(k report.Missed) bool {
 		return k.Topic == m.Topic && k.Partition == m.Partition && k.ClientID == m.ClientID && k.Host == m.Host
 	})
-	s.list.Add(m, missedMax)
+	s.list.Add(m, report.MaxMissed)
 }
 
 // Recent returns the entries of the last missedFor.

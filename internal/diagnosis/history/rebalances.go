@@ -2,7 +2,9 @@ package history
 
 import (
 	"cmp"
+	"container/list"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -21,17 +23,24 @@ type Rebalances struct {
 	groups map[string]*rebalanceHistory
 	second int64 // in which emitted events were journalled
 	events int
+	// The first groupsTracked groups stay while they rebalance. As many further ones are evictable, the quietest first.
+	// If all were, a crowd of groups would evict each one before its second rebalance.
+	evictable list.List // of group IDs
+	// forgotten counts the rebalances that were evicted since forgottenSince.
+	forgotten      int
+	forgottenSince time.Time
 }
 
 type rebalanceHistory struct {
 	list      Window[group.Rebalance]
 	journaled time.Time
+	place     *list.Element // in Rebalances.evictable, or nil
 }
 
 const (
 	rebalanceWindow = 10 * time.Minute
-	rebalancesKept  = 32  // per group
-	groupsTracked   = 500 // a coordinator with more forgets the quietest group
+	rebalancesKept  = 32 // per group
+	groupsTracked   = 500
 	groupsReported  = report.MaxGroups
 	// A large group changes its members in bursts, which must not displace the rest of the journal.
 	rebalanceEventsPerSecond = 10
@@ -43,7 +52,7 @@ func (r *Rebalances) Add(e group.Rebalance) {
 	e.Client = group.Client{ID: clipName(e.Client.ID), Host: e.Client.Host, Instance: clipName(e.Client.Instance)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	h := r.historyLocked(e.Group)
+	h := r.historyLocked(e.Group, e.At)
 	repeated := len(h.list) > 0 && h.list[len(h.list)-1].Trigger == e.Trigger && e.At.Sub(h.journaled) < time.Second
 	h.list.Add(e, rebalancesKept)
 	if e.At.Unix() != r.second {
@@ -65,24 +74,51 @@ var triggerText = map[group.Trigger]string{
 	group.TopicsChanged: "noticed a change of the subscribed topics",
 }
 
-func (r *Rebalances) historyLocked(name string) *rebalanceHistory {
-	if r.groups[name] != nil {
-		return r.groups[name]
+func (r *Rebalances) historyLocked(name string, now time.Time) *rebalanceHistory {
+	if h := r.groups[name]; h != nil {
+		if h.place != nil {
+			r.evictable.MoveToBack(h.place)
+		}
+		return h
 	}
 	if r.groups == nil {
 		r.groups = map[string]*rebalanceHistory{}
 	}
-	if len(r.groups) == groupsTracked {
-		var quietest *group.Rebalance
-		for _, h := range r.groups {
-			if last := &h.list[len(h.list)-1]; quietest == nil || last.At.Before(quietest.At) {
-				quietest = last
-			}
-		}
-		delete(r.groups, quietest.Group)
+	h := &rebalanceHistory{}
+	if len(r.groups)-r.evictable.Len() == groupsTracked {
+		h.place = r.evictable.PushBack(name)
 	}
-	r.groups[name] = &rebalanceHistory{}
-	return r.groups[name]
+	r.groups[name] = h
+	if r.evictable.Len() > groupsTracked {
+		r.evictLocked(now)
+	}
+	return h
+}
+
+func (r *Rebalances) evictLocked(now time.Time) {
+	if now.Sub(r.forgottenSince) >= rebalanceWindow {
+		r.forgotten, r.forgottenSince = 0, now
+	}
+	quietest := r.evictable.Front().Value.(string)
+	r.forgotten += len(r.groups[quietest].list)
+	r.removeLocked(quietest)
+}
+
+func (r *Rebalances) removeLocked(name string) {
+	if place := r.groups[name].place; place != nil {
+		r.evictable.Remove(place)
+	}
+	delete(r.groups, name)
+}
+
+// Forgotten counts the recent rebalances that Recent lacks because too many groups had one.
+func (r *Rebalances) Forgotten(now time.Time) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.forgottenSince) >= rebalanceWindow {
+		return 0
+	}
+	return r.forgotten
 }
 
 func clipName(s string) string {
@@ -102,21 +138,39 @@ func clientLabel(c group.Client) string {
 	return label
 }
 
-// Recent summarizes the groups with the most rebalances, and forgets old ones.
-func (r *Rebalances) Recent(now time.Time) (out []report.Rebalancing) {
+// recentOf returns a copy of a group's recent rebalances, and forgets its old ones.
+func (r *Rebalances) recentOf(name string, now time.Time) []group.Rebalance {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for name, h := range r.groups {
-		if h.list = slices.DeleteFunc(h.list, func(e group.Rebalance) bool { return now.Sub(e.At) >= rebalanceWindow }); len(h.list) == 0 {
-			delete(r.groups, name)
-		} else if s := summarizeRebalances(h.list, now); s.Returns+s.Rejoins > 0 {
+	h := r.groups[name]
+	if h == nil {
+		return nil
+	}
+	h.list = slices.DeleteFunc(h.list, func(e group.Rebalance) bool { return now.Sub(e.At) >= rebalanceWindow })
+	if len(h.list) == 0 {
+		r.removeLocked(name)
+	}
+	return slices.Clone(h.list)
+}
+
+// Recent summarizes the groups with repeated rebalances, the worst first, and forgets old ones.
+func (r *Rebalances) Recent(now time.Time) (out []report.Rebalancing) {
+	r.mu.Lock()
+	names := slices.Collect(maps.Keys(r.groups))
+	r.mu.Unlock()
+	for _, name := range names {
+		recent := r.recentOf(name, now)
+		if len(recent) == 0 {
+			continue
+		}
+		if s := summarizeRebalances(recent, now); s.Returns+s.Rejoins > 0 {
 			out = append(out, s)
 		}
 	}
 	slices.SortFunc(out, func(a, b report.Rebalancing) int {
 		return cmp.Or(cmp.Compare(b.Returns, a.Returns), cmp.Compare(b.Rejoins, a.Rejoins), cmp.Compare(a.Group, b.Group))
 	})
-	return out[:min(len(out), groupsReported)]
+	return out
 }
 
 // summarizeRebalances selects the client that most often left and came back, or else rejoined.
@@ -187,7 +241,7 @@ func withoutRollout(list []group.Rebalance) (out []group.Rebalance) {
 	return out
 }
 
-// Blocked lists the rebalances that have waited longest.
+// Blocked lists the rebalances that wait for a member, the longest wait first.
 func Blocked(all []group.BlockedRebalance, now time.Time) (out []report.BlockedRebalance) {
 	for _, r := range all {
 		out = append(out, report.BlockedRebalance{Group: clipName(r.Group), Client: clipName(clientLabel(r.Awaited)),
@@ -196,5 +250,5 @@ func Blocked(all []group.BlockedRebalance, now time.Time) (out []report.BlockedR
 			SilentSeconds: max(0, now.Sub(cmp.Or(r.Heard, now)).Seconds()), SessionSeconds: r.Session.Seconds()})
 	}
 	slices.SortStableFunc(out, func(a, b report.BlockedRebalance) int { return cmp.Compare(b.Seconds, a.Seconds) })
-	return out[:min(len(out), groupsReported)]
+	return out
 }

@@ -106,7 +106,7 @@ func (h *GroupLag) Slow() (out []report.SlowGroup) {
 	out = slices.SortedFunc(maps.Values(groups), func(a, b report.SlowGroup) int {
 		return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Group, b.Group))
 	})
-	return out[:min(len(out), groupsReported)]
+	return out
 }
 
 func (l *laggingOffset) addTo(g report.SlowGroup, partitions int) report.SlowGroup {

@@ -1,6 +1,10 @@
 package history
 
 import (
+	"cmp"
+	"maps"
+	"slices"
+
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/group"
 	"tidemark/internal/model"
@@ -13,11 +17,15 @@ const frequentCommits = SurveyInterval
 // Their lag is undefined, so nothing else shows that their records are waiting.
 type Unconsumed map[BacklogKey][]model.TopicPartition
 
-// FindUnconsumed returns nothing beyond limit partitions. positions must be complete, and partitions counts those of a topic.
-func FindUnconsumed(positions []group.Position, partitions func(topic string) int, limit int) Unconsumed {
+// FindUnconsumed returns at most limit partitions, and counts the others. positions must be complete, and partitions
+// counts those of a topic.
+func FindUnconsumed(positions []group.Position, partitions func(topic string) int, limit int) (out Unconsumed, omitted int) {
 	covered := map[BacklogKey]map[int32]bool{}
 	for _, p := range positions {
 		if p.Owner == nil && !p.SelfAssigned || p.CommitInterval == 0 || p.CommitInterval > frequentCommits {
+			continue
+		}
+		if int(p.Partition.Partition) >= partitions(p.Partition.Topic) { // of an earlier topic with that name
 			continue
 		}
 		if p.Assigned >= partitions(p.Partition.Topic) { // a new group works through its partitions in turn
@@ -32,18 +40,25 @@ func FindUnconsumed(positions []group.Position, partitions func(topic string) in
 		}
 		covered[key][p.Partition.Partition] = true
 	}
-	out := Unconsumed{}
-	for key, has := range covered {
+	// A group that lacks a few partitions has probably missed them, and one that lacks most is meant to read a part.
+	missing := func(key BacklogKey) int { return partitions(key.Topic) - len(covered[key]) }
+	keys := slices.SortedFunc(maps.Keys(covered), func(a, b BacklogKey) int {
+		return cmp.Or(cmp.Compare(missing(a), missing(b)), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic))
+	})
+	out = Unconsumed{}
+	for _, key := range keys {
+		if missing(key) > limit { // all or none, because a changing subset would look like growth
+			omitted += missing(key)
+			continue
+		}
+		limit -= missing(key)
 		for i := range int32(partitions(key.Topic)) {
-			if !has[i] {
+			if !covered[key][i] {
 				out[key] = append(out[key], model.TopicPartition{Topic: key.Topic, Partition: i})
 			}
 		}
-		if limit -= len(out[key]); limit < 0 {
-			return nil // a changing subset would look like growth
-		}
 	}
-	return out
+	return out, omitted
 }
 
 // Sizes sums the end offsets, of which only the growth counts. It omits a topic with an unknown end.

@@ -34,7 +34,7 @@ func TestPartitionsThatNoMemberConsumes(t *testing.T) {
 			positions[0].Assigned = 2
 		}
 		for i := range 5 {
-			u := FindUnconsumed(positions, func(string) int { return c.partitions }, 10)
+			u, _ := FindUnconsumed(positions, func(string) int { return c.partitions }, 10)
 			b.Add(u.Sizes(HighWatermarks{added: c.perSurvey * model.Offset(i)}), time.Unix(int64(10*i), 0))
 		}
 		if got := fmt.Sprint(b.Growing()); got != c.want {
@@ -45,7 +45,8 @@ func TestPartitionsThatNoMemberConsumes(t *testing.T) {
 
 func TestPartitionsThatAConsumerDoesNotAssignItself(t *testing.T) {
 	p := group.Position{Group: "g", Partition: model.TopicPartition{Topic: "t"}, CommitInterval: time.Second, SelfAssigned: true}
-	if got := fmt.Sprint(FindUnconsumed([]group.Position{p}, func(string) int { return 2 }, 10)); got != "map[{unassigned g t}:[t-1]]" {
+	u, _ := FindUnconsumed([]group.Position{p}, func(string) int { return 2 }, 10)
+	if got := fmt.Sprint(u); got != "map[{unassigned g t}:[t-1]]" {
 		t.Error(got)
 	}
 }

@@ -203,7 +203,7 @@ func (h *History) Intermittent(a *explain.Answer, now time.Time, m *mask.Mask) (
 			return isProblem(&f) && !isPast(&f) && r.anyCause(related)
 		})
 		cause, ago := r.recurringCause(), explain.About(max(1, now.Sub(r.LastSeen).Seconds()))
-		unchecked := len(a.Unknown) > 0 && cause.Finding.Cause != nil && now.Sub(cause.Last).Abs() <= stillValid && r.End.IsZero()
+		unchecked := a.LacksEvidence() && cause.Finding.Cause != nil && now.Sub(cause.Last).Abs() <= stillValid && r.End.IsZero()
 		if shown || !r.flapping(now) && !unchecked && !r.mayFlap(now) {
 			continue
 		}

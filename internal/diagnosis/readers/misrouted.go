@@ -9,11 +9,8 @@ import (
 	"tidemark/internal/diagnosis/report"
 )
 
-const (
-	// misroutedFor is how long after its last read a consumer counts, so that a correction soon shows.
-	misroutedFor = 5 * time.Minute
-	misroutedMax = 10
-)
+// misroutedFor is how long after its last read a consumer counts, so that a correction soon shows.
+const misroutedFor = 5 * time.Minute
 
 // Misrouted sums up the recent consumers that read across racks because of a configuration mistake: by client.rack if that
 // matches no broker, and all those that the default replica selector keeps on the leader. The largest totals come first.
@@ -40,8 +37,13 @@ func (t *Table) Misrouted() []report.Read {
 			sums[k] = r
 		}
 	}
-	out := slices.SortedFunc(maps.Values(sums), func(a, b report.Read) int {
+	return slices.SortedFunc(maps.Values(sums), func(a, b report.Read) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Rack, b.Rack))
 	})
-	return out[:min(len(out), misroutedMax)]
+}
+
+// MisroutesOthers reports whether Misrouted lacks consumers because the table is full.
+func (t *Table) MisroutesOthers() bool {
+	last := max(t.others.last[report.UnknownRack].Load(), t.others.last[report.SelectorDefault].Load())
+	return last != 0 && last >= t.now().Add(-misroutedFor).Unix()
 }

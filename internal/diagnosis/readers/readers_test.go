@@ -80,3 +80,18 @@ func TestCountingAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestTenTimesAsManyMisroutedConsumers(t *testing.T) {
+	now := time.Unix(1_000_000, 0)
+	table := New(func() time.Time { return now })
+	for i := range 10 * clientsMax {
+		got(table.Client(Name{ID: fmt.Sprint("app-", i), Rack: "typo"}), report.UnknownRack, 1, now)
+		if table.MisroutesOthers() != (i >= clientsMax) {
+			t.Fatalf("wrong coverage with %d consumers", i+1)
+		}
+	}
+	named, rest := table.Misrouted()[0].Clients, table.Sums()[Series{}][report.UnknownRack]
+	if named != clientsMax || rest != 9*clientsMax {
+		t.Errorf("%d consumers have names, and %d are counted together", named, rest)
+	}
+}

@@ -126,6 +126,8 @@ type Node struct {
 	RebalanceSeconds int64       `json:"rebalanceSeconds,omitempty"`
 	Events           []NodeEvent `json:"events,omitempty"` // of the last hour, oldest first
 	Observations
+	// Omitted is empty if no list exceeds its limit, and in the reports of releases up to 0.5.
+	Omitted Omitted `json:"omitted,omitempty"`
 	// ClockDoubt is set while the node does not delete data by its own clock.
 	ClockDoubt *ClockDoubt `json:"clockDoubt,omitempty"`
 	// TookMs is how long the report took to compile, before At.
@@ -262,6 +264,9 @@ type Follower struct {
 	// OwnThrottle means that the follower's throttle covers the partition. Unlike Throttled, it is known without a fetch.
 	OwnThrottle bool `json:"-"`
 }
+
+// MaxMissed bounds Node.Missed.
+const MaxMissed = 100
 
 // Missed records a consumer whose next offset was deleted before it was fetched.
 type Missed struct {

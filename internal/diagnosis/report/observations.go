@@ -68,8 +68,6 @@ type Observations struct {
 	Fetchers []uint32 `json:"fetchers,omitempty"`
 	// CaughtUp has, by ReaderKey, the seconds since a consumer that still fetches last read to the end of a partition.
 	CaughtUp map[uint32]int `json:"caughtUp,omitempty"`
-	// UncheckedOffsets counts the committed offsets that the survey of groups omits.
-	UncheckedOffsets int `json:"uncheckedOffsets,omitempty"`
 }
 
 // The limits of Observations.Fetchers, and of each list of groups.

@@ -59,4 +59,5 @@ type Readers struct {
 	RackAware bool     `json:"rackAware"` // replica.selector.class knows racks
 	Reads     []Read   `json:"reads"`
 	Members   []Member `json:"members"` // of the groups that it coordinates
+	Omitted   Omitted  `json:"omitted,omitempty"`
 }
