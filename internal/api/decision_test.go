@@ -317,10 +317,10 @@ func TestManyPartitionsAreJudgedInParts(t *testing.T) {
 	elections, moves := kmsg.NewPtrElectLeadersRequest(), kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	elections.Topics, moves.Topics = append(elections.Topics, elect), append(moves.Topics, move)
 	elections.TimeoutMillis, moves.TimeoutMillis = 10_000, 10_000
-	for _, r := range []kmsg.Request{elections, moves} {
+	for r, want := range map[kmsg.Request]string{elections: "[256 256 256 256 256 256 256 256 256 196]", moves: "[1000 1000 500]"} {
 		s.sizes = nil
 		codes := answerCodes(reflect.ValueOf(askController(t, s, r, 1)))
-		if len(codes) != 2501 || fmt.Sprint(s.sizes) != "[1000 1000 500]" {
+		if len(codes) != 2501 || fmt.Sprint(s.sizes) != want {
 			t.Errorf("%T: %d answers, in parts of %d", r, len(codes), s.sizes)
 		}
 	}

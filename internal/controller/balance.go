@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"tidemark/internal/health"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -42,13 +44,13 @@ func (c *Core) decideElectLeaders(t *step, r *ElectLeaders) *ElectLeadersRespons
 	return resp
 }
 
-// electAll stops after some elections, so that others are served before the next.
+// electAll stops after one wave. The caller paces the requests for the others.
 func (c *Core) electAll(t *step, r *ElectLeaders, resp *ElectLeadersResponse) {
 	for _, p := range partitions(t.img, func(p *metadata.Partition) bool { return needsElection(p, r.Type) }) {
 		if r.After != nil && p.name().Compare(*r.After) <= 0 {
 			continue
 		}
-		if resp.More = len(resp.Partitions) == maxRebalance; resp.More {
+		if resp.More = len(resp.Partitions) == WaveSize; resp.More {
 			return
 		}
 		resp.Partitions = append(resp.Partitions, PartitionResult{p.name(), c.electOne(t, p, r.Type)})
@@ -99,21 +101,15 @@ func (c *Core) electOne(t *step, where ref, typ ElectionType) Result {
 // whether it stopped at its limit, so that more may be left.
 func (c *Core) rebalance(t *step) (more bool) {
 	el, states := c.eligibility(t.img), placement.HealthStates(t.img)
-	elections := 0
-	for _, p := range partitions(t.img, func(p *metadata.Partition) bool { return p.Leader != p.Replicas[0] }) {
-		ch := c.newChange(t.img, p)
-		first := p.part().Replicas[0]
-		if el.acceptable(p.part(), first) != Eligible || !ch.electable(el, first) || states.Of(first).Phase == health.Returning {
-			continue
-		}
-		if elections == maxRebalance {
-			return true
-		}
-		if t.emitChange(ch, el, ballotPreferred, PreferredElection, model.NoBroker) {
-			elections++
-		}
-	}
-	return false
+	displaced := partitions(t.img, func(p *metadata.Partition) bool {
+		first := p.Replicas[0]
+		return p.Leader != first && el.acceptable(p, first) == Eligible && states.Of(first).Phase != health.Returning
+	})
+	ch := new(change)
+	return c.electPreferred(t, slices.DeleteFunc(displaced, func(p ref) bool {
+		c.begins(ch, t.img, p)
+		return !ch.electable(el, p.part().Replicas[0])
+	}))
 }
 
 // sweepUnclean retries the elections of leaderless partitions. Neither enabling unclean

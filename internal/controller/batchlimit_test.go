@@ -109,7 +109,7 @@ func TestMembersOfLists(t *testing.T) {
 func TestElectAllInParts(t *testing.T) {
 	s := started(t, nil, 1, 2)
 	var replicas [][]model.BrokerID
-	for range 2*maxRebalance + 500 {
+	for range 2*WaveSize + 100 {
 		replicas = append(replicas, ids(1, 2))
 	}
 	s.createTopics(t, manual("a", replicas...))

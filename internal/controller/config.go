@@ -83,8 +83,6 @@ const FencePart = 5_000
 const LogReportWait = 5 * time.Second
 
 const (
-	maxRecords       = 10_000 // records of one decision of a user's
-	maxRebalance     = 1_000  // elections of one balancing pass
-	producerIDBlock  = 1_000  // producer ids handed out at once
-	rebalanceQuickly = 10 * time.Millisecond
+	maxRecords      = 10_000 // records of one decision of a user's
+	producerIDBlock = 1_000  // producer ids handed out at once
 )

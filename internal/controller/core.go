@@ -58,7 +58,8 @@ type Core struct {
 	now        time.Time                  // of the last decision
 	unfinished map[model.BrokerID]fencing // being fenced, or fenced and maybe still in ISRs
 
-	outranked bool // a demoted broker may still lead where another could
+	outranked bool      // a demoted broker may still lead where another could
+	nextWave  time.Time // Tick holds no planned elections before it
 	restarts  restartLocks
 
 	lackingRacks   map[model.TopicIDPartition]time.Time // since when; tracked only with a relaxation delay
@@ -279,6 +280,8 @@ type step struct {
 	exempt   int // records that follow from a change of the ISR minimum, which maxRecords does not limit
 	evidence []Evidence
 
+	rebalanceNext bool // the periodic preferred election becomes due, unless the records are discarded
+
 	tally   *placement.Tally // see tallyOf
 	inTally int              // records already in tally
 }
@@ -338,6 +341,9 @@ func (c *Core) addToOverlay(t *step) []metadata.Record {
 	c.view = c.delta.Pending()
 	c.pending = append(c.pending, t.records...)
 	c.end = t.offset()
+	if t.rebalanceNext {
+		c.nextRebalance = t.env.Now
+	}
 	if c.cfg.NoOpInterval > 0 {
 		c.nextNoOp = t.env.Now.Add(beat.Until(t.env.Now, c.cfg.NoOpInterval))
 	}

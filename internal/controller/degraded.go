@@ -214,7 +214,7 @@ func (t *step) enterPhase(s health.State, h *brokerHealth) {
 	}
 }
 
-// maybeReturnLeaders gives a returning broker the next share of its preferred leaderships.
+// maybeReturnLeaders gives a returning broker the next share of its preferred leaderships, at most one wave.
 func (c *Core) maybeReturnLeaders(t *step, s health.State, h *brokerHealth) {
 	due := min(int(t.env.Now.Sub(h.healthySince)/health.ReturnInterval), health.ReturnSteps)
 	if s.Phase != health.Returning || due <= h.returned || !c.cfg.AutoRebalance {
@@ -224,10 +224,10 @@ func (c *Core) maybeReturnLeaders(t *step, s health.State, h *brokerHealth) {
 		return p.Replicas[0] == s.Broker && p.Leader != s.Broker && p.Leader != model.NoBroker && slices.Contains(p.ISR, s.Broker)
 	})
 	steps := health.ReturnSteps - due + 1
-	h.returned = due
-	el := c.eligibility(t.img)
-	for _, where := range displaced[:min((len(displaced)+steps-1)/steps, maxRankElections)] {
-		t.emitChange(c.newChange(t.img, where), el, ballotPreferred, PreferredElection, model.NoBroker)
+	if more := c.electPreferred(t, displaced[:(len(displaced)+steps-1)/steps]); more && steps == 1 {
+		t.rebalanceNext = true // which skips the broker until it has recovered, so the last step stays due
+	} else {
+		h.returned = due
 	}
 	t.refresh()
 }

@@ -9,8 +9,7 @@ import (
 	"tidemark/internal/placement"
 )
 
-// maxRankElections bounds the elections of one pass over the ranks. Two passes and a config
-// change stay within maxRecords.
+// maxRankElections bounds the elections of one pass over the ranks, so that a config change stays within maxRecords.
 const maxRankElections = 4_000
 
 // rank is the election rank of replica id of p.
@@ -64,7 +63,7 @@ func demoted(img *metadata.Image) []model.BrokerID {
 
 // moveOutrankedLeaders takes leaderships from demoted brokers, and gives each to the ISR member that
 // has fewest. It reports whether more are left. A partition without a better candidate needs no
-// retry: every later ISR change holds an election.
+// retry: every later ISR change holds an election. A degraded broker hands nothing over, so it waits for no wave.
 func (c *Core) moveOutrankedLeaders(t *step) (more bool) {
 	from := demoted(t.img)
 	if len(from) == 0 {
@@ -79,12 +78,24 @@ func (c *Core) moveOutrankedLeaders(t *step) (more bool) {
 		leaderships[p.Leader]++
 		return slices.Contains(from, p.Leader) && len(successors(p)) > 0
 	})
+	states := placement.HealthStates(t.img)
 	elections := 0 // a leader whose successors all have a start gap stays, and must not use up the limit
 	for _, where := range outranked {
+		p := where.part()
 		if elections == maxRankElections {
+			c.nextWave = t.env.Now
 			return true
 		}
-		p, ch := where.part(), c.newChange(t.img, where)
+		planned := !states.Of(p.Leader).Demoted()
+		if s := c.sessions[p.Leader]; planned && s != nil && s.wave.inProgress() { // its shutdown has taken over
+			continue
+		}
+		if planned && elections >= WaveSize {
+			c.scheduleWave()
+			more = true
+			continue
+		}
+		ch := c.newChange(t.img, where)
 		ch.next.Leader = slices.MinFunc(successors(p), func(a, b model.BrokerID) int {
 			return cmp.Or(cmp.Compare(el.rank(p, a), el.rank(p, b)),
 				cluster.PinRank(where.topic.ID, a)-cluster.PinRank(where.topic.ID, b), leaderships[a]-leaderships[b])
@@ -99,7 +110,7 @@ func (c *Core) moveOutrankedLeaders(t *step) (more bool) {
 			elections++
 		}
 	}
-	return false
+	return more
 }
 
 // successors lists the replicas that can take over from a leader of the given rank. With fromELR,
@@ -115,13 +126,12 @@ func (e eligibility) successors(p *metadata.Partition, rank placement.Rank, from
 }
 
 // restoreLeaders returns leaderships to brokers that are no longer demoted. The periodic preferred
-// election handles the replicas that aren't in sync yet.
+// election handles the later waves, and the replicas that aren't in sync yet.
 func (c *Core) restoreLeaders(t *step, to []model.BrokerID) {
-	el := c.eligibility(t.img)
 	displaced := partitions(t.img, func(p *metadata.Partition) bool {
 		return slices.Contains(to, p.Replicas[0]) && p.Leader != p.Replicas[0] && p.Leader != model.NoBroker
 	})
-	for _, where := range displaced[:min(len(displaced), maxRankElections)] {
-		t.emitChange(c.newChange(t.img, where), el, ballotPreferred, PreferredElection, model.NoBroker)
+	if c.electPreferred(t, displaced) {
+		t.rebalanceNext = true
 	}
 }

@@ -9,12 +9,11 @@ import (
 	"tidemark/internal/placement"
 )
 
-// Thousands of simultaneous handovers would miss their deadline, so a stopping broker loses its leaderships in waves.
+// A stopping broker loses its leaderships in waves of at least WaveSize.
 // The metadata offset in its heartbeats passes a wave only when those handovers have ended. It leaves the other
 // ISRs after the last wave, because applying these changes would delay the handovers too.
 const (
-	minWaveSize = 256
-	maxWaves    = 64
+	maxWaves = 64
 	// waveTimeout ends the waves for a broker that does not apply one, for example because its disk has stalled.
 	waveTimeout = 3 * time.Second
 	// wavesLimit bounds all waves together. Until they end, a proposed ISR that includes the broker is rejected.
@@ -33,7 +32,7 @@ func (w shutdownWave) inProgress() bool { return w.size > 0 }
 
 // waveSize returns 0 if all leaderships move together.
 func (c *Core) waveSize(img *metadata.Image, id model.BrokerID, led int) int {
-	size := min(c.cfg.FencePart, max(minWaveSize, (led+maxWaves-1)/maxWaves))
+	size := min(c.cfg.FencePart, max(WaveSize, (led+maxWaves-1)/maxWaves))
 	if led <= size || !handover.Supported(img, []model.BrokerID{id}) || placement.HealthStates(img).Of(id).Demoted() {
 		return 0
 	}

@@ -39,7 +39,7 @@ func TestShutdownHandsOverInWaves(t *testing.T) {
 	}
 	for want := 3333; want > 0; {
 		before := s.img
-		want = max(want-minWaveSize, 0)
+		want = max(want-WaveSize, 0)
 		for range 2 { // the second heartbeat finds the handovers pending
 			if leads, follows, granted := s.requestShutdown(1, before.Offset); leads != want || follows != 6666 || granted {
 				t.Fatalf("leads %d, want %d; follows %d; may stop: %v", leads, want, follows, granted)
@@ -80,7 +80,7 @@ func TestInterruptedShutdownWaves(t *testing.T) {
 		"controller failover": {func(s *story) {
 			s.core = New(s.cfg)
 			s.take(s.core.Activate(s.img, 2, s.env()))
-		}, 900 - 2*minWaveSize},
+		}, 900 - 2*WaveSize},
 	} {
 		s := crowdedBrokers(900)
 		applied := s.img.Offset
@@ -125,7 +125,7 @@ func TestAllBrokersStopDuringShutdownWaves(t *testing.T) {
 func TestShutdownWavesPassPartitionsWithOneReplica(t *testing.T) {
 	s := crowdedBrokers(300)
 	s.decide(&CreateTopics{Topics: []NewTopic{auto("single", 900, 1)}})
-	for _, want := range []int{600 - minWaveSize, 600 - 2*minWaveSize, 0} {
+	for _, want := range []int{600 - WaveSize, 600 - 2*WaveSize, 0} {
 		if leads, _, _ := s.requestShutdown(1, s.img.Offset); leads != want {
 			t.Fatalf("leads %d, want %d", leads, want)
 		}

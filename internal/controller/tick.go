@@ -31,14 +31,12 @@ func (c *Core) Tick(env Env) []metadata.Record {
 		return c.addOwnToOverlay(t)
 	}
 	switch {
-	case c.outranked:
+	case c.outranked && c.waveDue():
 		c.outranked = c.moveOutrankedLeaders(t)
-	case c.cfg.AutoRebalance && !env.Now.Before(c.nextRebalance):
-		next := c.cfg.RebalanceInterval
-		if c.rebalance(t) {
-			next = rebalanceQuickly
+	case c.cfg.AutoRebalance && !env.Now.Before(c.nextRebalance) && c.waveDue():
+		if more := c.rebalance(t); !more {
+			c.nextRebalance = env.Now.Add(c.cfg.RebalanceInterval)
 		}
-		c.nextRebalance = env.Now.Add(next)
 	case !env.Now.Before(c.nextUnclean):
 		c.nextUnclean = env.Now.Add(c.cfg.UncleanInterval) // the sweep may bring it forward
 		c.sweepUnclean(t)
@@ -61,12 +59,15 @@ func (c *Core) NextTick() time.Time {
 	if !c.active {
 		return time.Time{}
 	}
-	if len(c.unfinished) > 0 || c.outranked || rackChangeUnfinished(c.view) {
+	if len(c.unfinished) > 0 || rackChangeUnfinished(c.view) {
 		return c.now
 	}
 	next := c.nextUnclean
-	if c.cfg.AutoRebalance && c.nextRebalance.Before(next) {
-		next = c.nextRebalance
+	if at := c.earliestWave(c.now); c.outranked && at.Before(next) {
+		next = at
+	}
+	if at := c.earliestWave(c.nextRebalance); c.cfg.AutoRebalance && at.Before(next) {
+		next = at
 	}
 	if c.cfg.NoOpInterval > 0 && c.nextNoOp.Before(next) {
 		next = c.nextNoOp

@@ -104,9 +104,9 @@ func TestMaintenanceCancelsCopiesToTheBroker(t *testing.T) {
 
 func TestNextControllerFinishesALargeDemotion(t *testing.T) {
 	w := newWorld(t, "---", 1)
-	w.create(manual("t", 5000, 1, 2), 1, 0)
+	w.create(manual("t", 2*controller.WaveSize, 1, 2), 1, 0)
 	w.set(placement.DrainKey(1), placement.DrainValue)
-	w.equal("leaders", w.broker(1).Leaders, 1000)
+	w.equal("leaders", w.broker(1).Leaders, controller.WaveSize)
 	w.failover()
 	w.commit(nil, w.core.Tick(w.env()))
 	w.equal("leaders", w.broker(1).Leaders, 0)

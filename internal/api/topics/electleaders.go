@@ -49,34 +49,53 @@ func elect(ctx context.Context, s api.Submitter, req *kmsg.ElectLeadersRequest) 
 			return nil, err
 		}
 	}
-	out := &controller.ElectLeadersResponse{}
-	if req.Topics == nil {
-		for r := (&controller.ElectLeaders{Type: typ, All: true}); ; {
-			resp, err := api.Submit[controller.ElectLeadersResponse](ctx, s, r)
-			if err != nil {
-				return nil, err
-			}
-			out.Result, out.Partitions = resp.Result, append(out.Partitions, resp.Partitions...)
-			if !resp.More {
-				return out, nil
-			}
-			last := out.Partitions[len(out.Partitions)-1].Partition
-			r = &controller.ElectLeaders{Type: typ, All: true, After: &last}
-		}
-	}
-	var all []model.TopicPartition
+	var named []model.TopicPartition
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			all = append(all, model.TopicPartition{Topic: t.Topic, Partition: p})
+			named = append(named, model.TopicPartition{Topic: t.Topic, Partition: p})
 		}
 	}
-	err := api.SubmitParts(ctx, s, all, func(part []model.TopicPartition) any {
-		return &controller.ElectLeaders{Type: typ, Partitions: part}
-	}, func(part *controller.ElectLeadersResponse) bool {
-		out.Result, out.Partitions = part.Result, append(out.Partitions, part.Partitions...)
-		return true // a wrong type is told for each partition
-	})
-	return out, err
+	out := &controller.ElectLeadersResponse{}
+	waves := wavePacer{until: time.Now().Add(min(time.Duration(req.TimeoutMillis)*time.Millisecond/2, pacingMax))}
+	for {
+		n := min(len(named), controller.WaveSize)
+		r := &controller.ElectLeaders{Type: typ, All: req.Topics == nil, Partitions: named[:n]}
+		if r.All && len(out.Partitions) > 0 {
+			r.After = new(out.Partitions[len(out.Partitions)-1].Partition)
+		}
+		resp, err := api.Submit[controller.ElectLeadersResponse](ctx, s, r)
+		if err != nil {
+			return nil, err
+		}
+		out.Result, out.Partitions = resp.Result, append(out.Partitions, resp.Partitions...)
+		if named = named[n:]; len(named) == 0 && !resp.More {
+			return out, nil
+		}
+		if typ == controller.ElectPreferred { // an unclean election hands nothing over
+			waves.pauseAfter(resp.Partitions)
+		}
+	}
+}
+
+// pacingMax bounds the pauses of one request, because its broker forwards no other request meanwhile.
+const pacingMax = 8 * time.Second
+
+// wavePacer spaces the elections of one request as the controller spaces its own.
+type wavePacer struct {
+	until   time.Time // no pause lasts beyond it, so that the request does not time out
+	elected int       // not yet paused for
+}
+
+func (w *wavePacer) pauseAfter(results []controller.PartitionResult) {
+	for _, r := range results {
+		if !r.Failed() {
+			w.elected++
+		}
+	}
+	if w.elected >= controller.WaveSize {
+		w.elected -= controller.WaveSize
+		<-time.After(min(controller.WaveInterval, time.Until(w.until)))
+	}
 }
 
 // awaitLogReports gives live replicas time to report their logs, as they must again after a

@@ -1,0 +1,50 @@
+package controller
+
+import (
+	"time"
+
+	"tidemark/internal/handover"
+	"tidemark/internal/model"
+)
+
+// Thousands of simultaneous handovers would miss their deadline, so planned elections happen in waves. The decision
+// that causes them holds the first wave, and Tick holds the others. Time paces them, because only a stopping broker
+// sends heartbeats often enough to report the end of a wave (leaveInWaves).
+const (
+	// WaveSize is the number of elections in a wave.
+	WaveSize = 256
+	// WaveInterval is the time between waves. If handovers take until their deadline, two waves overlap.
+	WaveInterval = handover.Deadline / 2
+)
+
+// scheduleWave follows a full wave. It never postpones a scheduled one, which repeated requests could otherwise starve.
+func (c *Core) scheduleWave() {
+	if c.waveDue() {
+		c.nextWave = c.now.Add(WaveInterval)
+	}
+}
+
+func (c *Core) waveDue() bool { return !c.now.Before(c.nextWave) }
+
+// earliestWave is the first time from at on when a wave may begin.
+func (c *Core) earliestWave(at time.Time) time.Time {
+	if at.Before(c.nextWave) {
+		return c.nextWave
+	}
+	return at
+}
+
+// electPreferred holds one wave of preferred elections among ps, and reports whether more may be left.
+func (c *Core) electPreferred(t *step, ps []ref) (more bool) {
+	el, elections := c.eligibility(t.img), 0
+	for _, where := range ps {
+		if elections == WaveSize {
+			c.scheduleWave()
+			return true
+		}
+		if t.emitChange(c.newChange(t.img, where), el, ballotPreferred, PreferredElection, model.NoBroker) {
+			elections++
+		}
+	}
+	return false
+}
