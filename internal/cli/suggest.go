@@ -24,7 +24,7 @@ func checkCommandPath(root *cobra.Command, args []string) error {
 		}
 		next := subcommand(c, name)
 		c.SuggestionsMinimumDistance = 2
-		if next == nil && isTopicReport(c) && len(c.SuggestionsFor(name)) == 0 {
+		if next == nil && filtersByTopic(c) && len(c.SuggestionsFor(name)) == 0 {
 			return nil // a topic
 		}
 		if next == nil {

@@ -12,8 +12,9 @@ import (
 // synonyms are verbs of which a command group has one, and accepts all.
 var synonyms = [][]string{{"create", "add"}, {"describe", "status", "show"}}
 
-// topicReports are the read-only commands whose --topic may be an argument.
-var topicReports = []string{"events", "explain", "partitions", "replicas", "what-if"}
+// topicFilters are the commands whose --topic may be an argument: it only narrows them, and no other operand is likely.
+var topicFilters = []string{"elect", "events", "explain", "groups list", "partitions", "partitions recreate", "racks relax",
+	"reassign cancel", "replicas", "transactions list", "what-if"}
 
 // acceptSynonyms makes a form that one command has work in its siblings. Help and the manual show none of these.
 func acceptSynonyms(c *cobra.Command) {
@@ -28,14 +29,16 @@ func acceptSynonyms(c *cobra.Command) {
 		acceptSynonyms(sub)
 	}
 	switch {
-	case isTopicReport(c):
+	case filtersByTopic(c):
 		acceptTopicArgument(c)
 	case c.Use == c.Name()+" TOPIC", c.Use == c.Name()+" [TOPIC]":
 		acceptTopicFlag(c)
 	}
 }
 
-func isTopicReport(c *cobra.Command) bool { return slices.Contains(topicReports, flags.CommandName(c)) }
+func filtersByTopic(c *cobra.Command) bool {
+	return slices.Contains(topicFilters, flags.CommandName(c))
+}
 
 func acceptTopicArgument(c *cobra.Command) {
 	c.Args = func(c *cobra.Command, args []string) error {

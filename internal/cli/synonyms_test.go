@@ -46,6 +46,17 @@ func TestSiblingsAcceptTheSameForms(t *testing.T) {
 	}
 }
 
+func TestTopicArgumentEqualsTheFlag(t *testing.T) {
+	n := shared(t)
+	for _, line := range []string{"elect --preferred --dry-run", "transactions list", "transactions list --hanging", "groups list",
+		"racks relax --dry-run", "reassign cancel --dry-run", "partitions recreate --destroyed-brokers 9 --dry-run"} {
+		for _, form := range []string{" never-created", " --topic never-created"} {
+			n.expect(t, line+form, 1, "never-created")
+		}
+		n.expect(t, line+" a --topic b", 2, "at most one topic")
+	}
+}
+
 func TestHelpShowsOneForm(t *testing.T) {
 	for line, other := range map[string]string{"topics create": "--topic", "quorum status": "describe", "cluster": "quorum"} {
 		if _, out, _ := run(strings.Fields(line + " --help")...); strings.Contains(out, other) {
