@@ -2326,6 +2326,9 @@ components:
           type:
             - array
             - "null"
+        cleanersBusySince:
+          format: date-time
+          type: string
         clientPaths:
           anyOf:
             - $ref: '#/components/schemas/health.Clients'
@@ -3289,6 +3292,9 @@ components:
     explain.Tier:
       properties:
         auditedAt:
+          format: date-time
+          type: string
+        copiersBusySince:
           format: date-time
           type: string
         diverged:

@@ -190,7 +190,8 @@ func unavailableFinding(b *metadata.Broker, who string, c report.Contact) (f dra
 			"Restart it if it does not recover."
 	case c == report.Silent:
 		f.Code, f.Sentence = CodeBrokerStarting, fmt.Sprintf("Broker %s is starting and is not serving requests yet", who)
-		f.Advice = "Wait for the broker to load its logs. Its /readyz endpoint shows how many remain."
+		f.Advice = "Wait for the broker to load its logs. Its /readyz endpoint shows how many remain. If its disks and " +
+			"cores have spare capacity meanwhile, raise num.recovery.threads.per.data.dir for the next startup."
 	default:
 		f.Code, f.Sentence = CodeBrokerFenced, fmt.Sprintf("Broker %s is fenced by the controller", who)
 		f.Advice = "See /readyz?verbose on that broker for the failing readiness checks."

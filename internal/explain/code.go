@@ -138,6 +138,7 @@ const (
 	CodeStrayReplicas          Code = "STRAY_REPLICAS"
 	CodeBrokerEmpty            Code = "BROKER_EMPTY"
 	CodeHotPartition           Code = "HOT_PARTITION"
+	CodeThreadsBusy            Code = "THREADS_BUSY"
 	CodeProducerIDChurn        Code = "PRODUCER_ID_CHURN"
 	CodeConnectionChurn        Code = "CONNECTION_CHURN"
 	CodeMetadataStorm          Code = "METADATA_STORM"

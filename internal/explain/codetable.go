@@ -227,6 +227,8 @@ var codeTable = []codeRow{
 			"are empty on that broker"},
 	{code: CodeBrokerEmpty, meaning: "a broker has no replicas"},
 	{code: CodeHotPartition, meaning: "one partition receives a large share of its topic's traffic"},
+	{code: CodeThreadsBusy, traits: neverRootCause,
+		meaning: "a broker's replica fetchers, log cleaners or uploads are [at their limit](../operations/sizing.md#serial-limits)"},
 	{code: CodeProducerIDChurn, traits: followsNetwork,
 		meaning: "a client keeps obtaining new producer IDs; see [Misbehaving " +
 			"clients](../operations/troubleshooting.md#misbehaving-clients)"},

@@ -103,6 +103,7 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 	out.Mirrors = mirrorReport(parts.Broker.mirrors(), out.Omitted)
 	out.Shares = c.surveyShares(parts.Broker)
 	out.Tier = tierReport(parts.Broker.remoteStatus(), out.Omitted)
+	out.CleanersBusySince = parts.Broker.Broker.CleanersBusySince()
 	now, full := time.Now(), c.fullSince()
 	for _, d := range c.nodeState(parts, parts.image()).Dirs {
 		out.Dirs = append(out.Dirs, report.Dir{Path: d.Path, ID: d.ID, Online: d.Online, Full: d.Full, Reason: d.Reason, Cause: d.cause,

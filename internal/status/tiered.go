@@ -57,6 +57,7 @@ func tierReport(s *remotelog.Status, omitted report.Omitted) *report.Tier {
 		return nil
 	}
 	out, counts := &report.Tier{Store: s.Store, AuditedAt: s.AuditedAt, Versioned: s.Versioned}, map[report.TierOperation]int{}
+	out.CopiersBusySince = s.CopiersBusySince
 	add := func(op report.TierOperation, topic string, partition int32, f *remotelog.Failure) {
 		if f != nil && counts[op] < report.MaxTierFaults {
 			counts[op]++

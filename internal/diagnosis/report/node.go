@@ -141,6 +141,9 @@ type Node struct {
 	// These classify Short and TLSReloadErrors.
 	ShortCause      Cause            `json:"shortCause,omitzero"`
 	TLSReloadCauses map[string]Cause `json:"tlsReloadCauses,omitempty"`
+
+	// CleanersBusySince is set while logs wait for a log cleaner.
+	CleanersBusySince time.Time `json:"cleanersBusySince,omitzero"`
 }
 
 // ThrottledClient is a client that a node throttles for exceeding a quota.

@@ -25,6 +25,8 @@ type Tier struct {
 	Diverged []TierDiverged `json:"diverged,omitempty"`
 	// Ended has the read faults that have ended, and last failed within TierEndedFor.
 	Ended []TierFault `json:"ended,omitempty"`
+	// CopiersBusySince is set while uploads wait for one another.
+	CopiersBusySince time.Time `json:"copiersBusySince,omitzero"`
 }
 
 // TierOperation is what fails in a TierFault.

@@ -8,7 +8,10 @@ import (
 )
 
 // slots bounds concurrent work. After a resize, running work still counts against the old limit.
-type slots struct{ taken atomic.Pointer[chan struct{}] }
+type slots struct {
+	taken     atomic.Pointer[chan struct{}]
+	contended atomic.Pointer[time.Time] // since when every acquire has had to wait; nil if the last one did not
+}
 
 func (s *slots) resize(n int) {
 	if old := s.taken.Load(); old == nil || cap(*old) != n {
@@ -18,6 +21,11 @@ func (s *slots) resize(n int) {
 
 func (s *slots) acquire(ctx context.Context) (release func(), err error) {
 	taken := *s.taken.Load()
+	if len(taken) < cap(taken) {
+		s.contended.Store(nil)
+	} else {
+		s.contended.CompareAndSwap(nil, new(time.Now()))
+	}
 	select {
 	case taken <- struct{}{}:
 		return func() { <-taken }, nil
@@ -29,6 +37,14 @@ func (s *slots) acquire(ctx context.Context) (release func(), err error) {
 func (s *slots) usage() Usage {
 	taken := *s.taken.Load()
 	return Usage{int64(len(taken)), int64(cap(taken))}
+}
+
+// busySince returns the time since which no slot has been free, or the zero time if no work has had to wait.
+func (s *slots) busySince() time.Time {
+	if since, u := s.contended.Load(), s.usage(); since != nil && u.Used == u.Limit {
+		return *since
+	}
+	return time.Time{}
 }
 
 // pacer is a quota in bytes per second. Work is admitted while there is no debt, and is then charged in full. Unlike

@@ -79,6 +79,8 @@ type Status struct {
 	Copiers, Expirers, Downloads Usage // running operations
 	CacheBytes                   Usage
 	ReadTimes                    latency.Snapshot
+
+	CopiersBusySince time.Time // zero unless uploads wait for a copier, and none waits for the copy quota
 }
 
 // Usage is a current value and its limit.
@@ -206,6 +208,9 @@ func (m *Manager) Status() Status {
 		if p, tiered := r.status(); tiered {
 			s.Partitions = append(s.Partitions, p)
 		}
+	}
+	if !slices.ContainsFunc(s.Partitions, func(p PartitionStatus) bool { return p.Throttled }) {
+		s.CopiersBusySince = m.copiers.busySince()
 	}
 	slices.SortFunc(s.Partitions, func(a, b PartitionStatus) int { return comparePartitions(a.Partition, b.Partition) })
 	slices.SortFunc(s.Orphans, func(a, b Orphan) int { return comparePartitions(a.Partition, b.Partition) })
