@@ -372,13 +372,16 @@ func (l *Log) closeFiles() error {
 		return nil
 	}
 	if err == nil {
+		err = l.active().seal()
+	}
+	if err == nil && l.Flushed() == l.End() { // the snapshot is a restart point as soon as it exists
+		err = l.active().syncIndexes()
+	}
+	if err == nil {
 		var taken bool
 		if taken, err = l.takeSnapshot(); err == nil && taken {
 			err = syncFile(l.fs, l.path(l.End(), snapshotSuffix))
 		}
-	}
-	if err == nil {
-		err = l.active().seal()
 	}
 	if err == nil {
 		err = l.syncStartSnapshot()

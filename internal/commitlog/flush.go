@@ -33,6 +33,7 @@ func (l *Log) flush(upTo model.Offset, all bool) error {
 	from := l.Flushed()
 	l.mu.flushCap = end
 	dirty := l.mu.dirDirty || all
+	savesEpochs := all && end > 0 && l.epochs.dirty && !l.epochs.partial.Load() // which syncs the directory
 	l.mu.dirDirty = false
 	l.mu.Unlock()
 
@@ -40,7 +41,7 @@ func (l *Log) flush(upTo model.Offset, all bool) error {
 	if active := v[len(v)-1]; err == nil && all && active.base >= upTo && active.base > from { // syncSegments has skipped it
 		err = active.sync()
 	}
-	if err == nil && dirty {
+	if err == nil && dirty && !savesEpochs {
 		err = l.fs.SyncDir(l.Dir())
 	}
 	if err == nil && end > 0 && !all {

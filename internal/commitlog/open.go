@@ -282,7 +282,7 @@ func (ld *loader) dropOrphans() error {
 }
 
 // checkIndex builds the index of a trusted segment again if it is missing or
-// can't be right. Without a clean shutdown the last entry is looked at too.
+// can't be right. If Apache Kafka may have crashed, the last entry is looked at too.
 func (ld *loader) checkIndex(s *segment, upper model.Offset) error {
 	places, ok1 := ld.files.of(s.base, indexSuffix)
 	stamps, ok2 := ld.files.of(s.base, timeSuffix)
@@ -290,7 +290,7 @@ func (ld *loader) checkIndex(s *segment, upper model.Offset) error {
 	// Kafka's ends in zeros after its JVM was killed, and operators delete indexes to
 	// have them built again.
 	sane := ok1 && ok2 && places%indexEntrySize == 0 && stamps%timeEntrySize == 0
-	if sane && !ld.clean && places > 0 {
+	if sane && !ld.clean && places > 0 && ld.mu.startFile == "" { // Kafka removes the start record
 		f, err := ld.fs.Open(ld.path(s.base, indexSuffix))
 		if err != nil {
 			return ioError(err)

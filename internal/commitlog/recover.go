@@ -49,7 +49,7 @@ func (ld *loader) recover(first int) (model.Offset, error) {
 	if ld.o.OnSegmentRecovered != nil {
 		ld.o.OnSegmentRecovered(0, total)
 	}
-	end := from.at
+	resumed, end := from.at, from.at
 	for i := first; i < len(ld.segs); i++ { // a cut drops segments, one may be added
 		if base := ld.segs[i].base; i > first && ld.wasRemoved(end, base) { // transactions may have begun or ended there
 			if txns, err = ld.openTransactions(ld.segs, base); err != nil {
@@ -72,7 +72,10 @@ func (ld *loader) recover(first int) (model.Offset, error) {
 			ld.o.OnSegmentRecovered(min(i-first+1, total), total)
 		}
 	}
-	return end, ld.sealAllButLast(first)
+	if err := ld.sealAllButLast(first); err != nil {
+		return 0, err
+	}
+	return end, ld.syncRebuiltIndexes(resumed, end)
 }
 
 // recoverSegment reads segment i and returns where the log ends, as far as it is known.

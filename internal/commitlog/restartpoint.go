@@ -258,6 +258,36 @@ func (ld *loader) fromRestartPoint(s *segment) (resumeAt, error) {
 	return r, nil
 }
 
+// syncRebuiltIndexes follows a recovery of the offsets [from, end). The next one can take a snapshot among them for a
+// restart point, and would not notice a torn index entry far below it.
+func (ld *loader) syncRebuiltIndexes(from, end model.Offset) error {
+	snapshots, err := ld.snapshots()
+	if err != nil {
+		return err
+	}
+	for _, at := range snapshots {
+		s := ld.segs[max(floorSegment(ld.segs, at), 0)]
+		if at <= max(from, s.base) || at > end {
+			continue
+		}
+		if x := s.mem.Load(); x != nil {
+			// indexBelow reads all of a short index. For corruption, see spillIndex.
+			if x.placeCount() <= keptHeapEntries || s.damaged() != nil {
+				continue
+			}
+			s.restoreLostStamp()
+			if err := s.writeIndexes(ld.fs); err != nil {
+				return err
+			}
+			s.indexVersion.Add(1)
+		}
+		if err := s.syncIndexes(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // loadUpTo takes the indexes of s below a restart point from their files, and
 // cuts the rest off. ErrCorrupt if they don't fit the segment, errEndsEarly if it ends below at.
 func (ld *loader) loadUpTo(s *segment, at model.Offset) (resumeAt, error) {
@@ -290,27 +320,61 @@ func (ld *loader) loadUpTo(s *segment, at model.Offset) (resumeAt, error) {
 	return resumeAt{at, pos}, nil
 }
 
-// indexBelow reads the entries of the index files for batches below at.
+// indexBelow reads the newest entries of the index files for batches below at. As after a clean shutdown, the
+// others are checked when a lookup or the scrub reads them.
 func (ld *loader) indexBelow(s *segment, at model.Offset) (*memIndex, error) {
-	places, err := vfs.ReadFile(ld.fs, ld.path(s.base, indexSuffix))
-	if err != nil {
-		return nil, err
-	}
-	stamps, err := vfs.ReadFile(ld.fs, ld.path(s.base, timeSuffix))
-	if err != nil {
-		return nil, err
-	}
 	rel := int64(at - s.base)
-	p := leadingPlaces(places, s.size())
-	n := sort.Search(len(p), func(i int) bool { return p[i].rel() >= rel })
-	t := leadingStamps(stamps)
-	m := sort.Search(len(t), func(i int) bool { return t[i].rel >= rel })
-	// What follows the last entry below at is of no use, but if it isn't an entry
-	// either, it may have been one below at.
-	if (n == len(p) && n*indexEntrySize < len(places)) || (m == len(t) && m*timeEntrySize < len(stamps)) {
+	var places []place
+	evictedPlaces, err := ld.readIndexBackwards(s, indexSuffix, indexEntrySize, func(p []byte) (valid, below int) {
+		all := leadingPlaces(p, 1<<32) // a power loss can keep an entry and take its batch
+		places = all[:sort.Search(len(all), func(i int) bool { return all[i].rel() >= rel })]
+		return len(all), len(places)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if n := len(places); n > 0 && places[n-1].pos() >= s.size() {
 		return nil, errMisplaced
 	}
-	return newMemIndex(p[:n], 0, t[:m], 0), nil
+	var stamps []stamp
+	evictedStamps, err := ld.readIndexBackwards(s, timeSuffix, timeEntrySize, func(p []byte) (valid, below int) {
+		all := leadingStamps(p)
+		stamps = all[:sort.Search(len(all), func(i int) bool { return all[i].rel >= rel })]
+		return len(all), len(stamps)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return newMemIndex(places, evictedPlaces, stamps, evictedStamps), nil
+}
+
+// readIndexBackwards passes ever longer tails of an index file to parse, which counts their leading valid entries, and those
+// of them below the restart point. It returns how many entries precede the last tail.
+//
+// A binary search would be misled by what a power loss leaves above the restart point: zeros and torn entries. These never
+// form a run of keptHeapEntries increasing entries below it, so a tail that begins with such a run begins in the synced part.
+func (ld *loader) readIndexBackwards(s *segment, suffix string, entrySize int, parse func([]byte) (valid, below int)) (int, error) {
+	size, exists := ld.files.of(s.base, suffix)
+	if !exists {
+		return 0, fmt.Errorf("%s has no %s file: %w", s, suffix, fs.ErrNotExist)
+	}
+	var tail []byte
+	for entries := 2 * keptHeapEntries; ; entries *= 2 {
+		first := max(int(size)/entrySize-entries, 0)
+		p, err := s.readIndexRange(suffix, first*entrySize, int(size)-len(tail))
+		if err != nil {
+			return 0, err
+		}
+		tail = append(p, tail...)
+		valid, below := parse(tail)
+		if first > 0 && below < keptHeapEntries {
+			continue
+		}
+		if below == valid && valid*entrySize < len(tail) { // the invalid entry may have been one below the restart point
+			return 0, errMisplaced
+		}
+		return first, nil
+	}
 }
 
 // walkTo reads the headers between the last index entry and at, and returns
