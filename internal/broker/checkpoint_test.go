@@ -189,9 +189,9 @@ func TestCheckpointHoldsTheHighWatermark(t *testing.T) {
 	})
 }
 
-// A cut below what was flushed lowers the recovery point on disk at once: what is
+// A cut below what was flushed lowers the recovery point on disk: what is
 // written above the cut next isn't flushed, and a crash must not trust it.
-func TestCutLowersTheRecoveryPointAtOnce(t *testing.T) {
+func TestCutLowersTheRecoveryPointBeforeTheNextAppend(t *testing.T) {
 	inBubble(t, 1, nil, func(t *testing.T, n *node) {
 		n.apply(t, true, append(cluster(), topic("a"), part("a", 0, 1, 1, 2))...)
 		n.produce(t, tpOf("a", 0), 20)
@@ -210,6 +210,8 @@ func TestCutLowersTheRecoveryPointAtOnce(t *testing.T) {
 		if err := p.TruncateTo(1, 5); err != nil {
 			t.Fatal(err)
 		}
+		n.apply(t, false, leaderIs("a", 0, 1))
+		n.produce(t, tpOf("a", 0), 1)
 		if at := checkpointed(t, n.fs, recoveryPointsName); at != 5 {
 			t.Fatalf("%d after a cut at 5", at)
 		}
@@ -294,6 +296,8 @@ func TestCutBelowWhatWasCompacted(t *testing.T) {
 		if err := n.at(t, "a", 0).TruncateTo(1, 5); err != nil {
 			t.Fatal(err)
 		}
+		n.apply(t, false, leaderIs("a", 0, 1))
+		n.keyed(t, tpOf("a", 0), 1, 1)
 		if at := checkpointed(t, n.fs, cleanOffsetsName); at > 5 {
 			t.Fatalf("%d after a cut at 5", at)
 		}

@@ -71,6 +71,6 @@
 //
 // The caller (package partition) serialises appends and truncations with its
 // own state; flushes, retention, compaction and reads may run beside them. The caller
-// writes the checkpoints of its log directory, and the recovery point at once
-// after a truncation that lowered it.
+// writes the checkpoints of its log directory, and a recovery point that a
+// truncation has lowered before the next append.
 package commitlog

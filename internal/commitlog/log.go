@@ -121,8 +121,8 @@ func (l *Log) Start() model.Offset { return model.Offset(l.start.Load()) }
 func (l *Log) End() model.Offset { return model.Offset(l.end.Load()) }
 
 // Flushed is the recovery point: everything below it is on disk, and is not
-// checked after a crash. Write it to the checkpoint at once after a
-// truncation (TruncateInfo.FlushedLowered). Safe for concurrent use.
+// checked after a crash. Write it to the checkpoint between a truncation and
+// the next append (TruncateInfo.FlushedLowered). Safe for concurrent use.
 func (l *Log) Flushed() model.Offset { return model.Offset(l.flushed.Load()) }
 
 // Dir is the partition's directory.

@@ -28,12 +28,6 @@ func WritePartitionMetadata(fsys vfs.FS, dir string, id model.TopicID) error {
 	return ioError(vfs.WriteFileAtomic(fsys, filepath.Join(dir, partitionMetadataName), partitionMetadata(id)))
 }
 
-// BeginPartitionMetadata does the same in a directory that has just been made, at less
-// cost. A crash may leave a damaged file there, beside a log without records.
-func BeginPartitionMetadata(fsys vfs.FS, dir string, id model.TopicID) error {
-	return ioError(vfs.WriteFile(fsys, filepath.Join(dir, partitionMetadataName), partitionMetadata(id)))
-}
-
 func partitionMetadata(id model.TopicID) []byte {
 	return []byte("version: 0\ntopic_id: " + id.String())
 }

@@ -2,7 +2,9 @@ package commitlog
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"slices"
 	"time"
@@ -267,8 +269,8 @@ func (s RemoteState) Check() error {
 func (s RemoteState) LastEpoch() model.LeaderEpoch { return epochAt(s.Epochs, s.End-1) }
 
 // StartFromRemote replaces the log by an empty one at s.End, whose remote range begins at logStart.
-// A crash leaves a prefix of the old log, possibly empty, or the complete new state. Write the
-// recovery point and log start checkpoints afterwards.
+// A crash leaves a prefix of the old log, possibly empty, or the complete new state. Lower the
+// checkpoints afterwards, as for TruncateInfo.
 func (l *Log) StartFromRemote(logStart model.Offset, s RemoteState) error {
 	if err := s.Check(); err != nil {
 		return err
@@ -287,7 +289,7 @@ func (l *Log) StartFromRemote(logStart model.Offset, s RemoteState) error {
 // replaceAll leaves an empty segment at s.End. That segment is created last, and Open discards
 // epochs and snapshots that it finds without one.
 func (l *Log) replaceAll(logStart model.Offset, s RemoteState, remove func([]*segment) error) error {
-	old := l.segments()
+	old, unused := l.segments(), l.isUnused()
 	first := newSegment(&l.env, s.End, l.now())
 	first.mem.Store(&memIndex{})
 	l.mu.restartPoints = nil
@@ -310,8 +312,10 @@ func (l *Log) replaceAll(logStart model.Offset, s RemoteState, remove func([]*se
 	if _, err := l.dropSnapshots(0, math.MaxInt64); err != nil {
 		return err
 	}
-	if err := l.fs.SyncDir(l.Dir()); err != nil { // or an old segment could return, with the new epochs
-		return err
+	if !unused { // or an old segment could return, with the new epochs
+		if err := l.fs.SyncDir(l.Dir()); err != nil {
+			return err
+		}
 	}
 	if s.Producers != nil {
 		if err := l.writeSnapshot(s.End, s.Producers); err != nil {
@@ -326,8 +330,11 @@ func (l *Log) replaceAll(logStart model.Offset, s RemoteState, remove func([]*se
 	} else if err := removeIfThere(l.fs, l.file(startSnapshotName)); err != nil {
 		return err
 	}
-	if err := l.epochs.save(l.fs, l.Dir()); err != nil { // also syncs the directory
-		return err
+	// With tiered storage, Open takes a missing file for the lost epochs of a remote range.
+	if !unused || len(s.Epochs) > 0 || l.config.Load().Tier.opensRemoteRange() {
+		if err := l.epochs.save(l.fs, l.Dir()); err != nil { // also syncs the directory
+			return err
+		}
 	}
 	if err := l.recordDeletedBelow(s.End); err != nil { // while there is no segment, so it may move either way
 		return err
@@ -340,6 +347,12 @@ func (l *Log) replaceAll(logStart model.Offset, s RemoteState, remove func([]*se
 	}
 	l.flushed.Store(int64(s.End)) // an empty log has nothing to flush
 	return l.fs.SyncDir(l.Dir())
+}
+
+// isUnused reports whether the directory has neither records nor leader epochs that a crash could bring back.
+func (l *Log) isUnused() bool {
+	_, err := l.fs.Stat(l.file(epochFileName))
+	return l.Size() == 0 && errors.Is(err, fs.ErrNotExist)
 }
 
 // UntieredSize is the number of local bytes that have no remote copy yet.

@@ -127,7 +127,7 @@ func (l *Log) StoredEndBelow(off model.Offset) (model.Offset, error) {
 }
 
 // TruncateFullyAndStartAt drops everything: the log is then empty and begins
-// at off. Write the recovery point and log start checkpoints afterwards.
+// at off. Lower the checkpoints afterwards, as for TruncateInfo.
 func (l *Log) TruncateFullyAndStartAt(off model.Offset) error { return l.Restart(off, Discard) }
 
 // Restart is TruncateFullyAndStartAt with a choice of Disposal.

@@ -8,22 +8,57 @@ import (
 	"tidemark/internal/partition"
 )
 
-// CutBelow writes the log starts and recovery points at once, before anything is
-// appended above a cut (partition.Storage).
+// CutBelow implements partition.Storage. Each file lists all replicas, so it is written only if this replica's entry is too
+// high. A lower entry is safe, as between any two periodic checkpoints.
 func (r *Replica) CutBelow(*partition.Partition) error {
 	if r.gone.Load() {
 		return nil
 	}
 	r.truncations.Add(1)
-	// The file can have an entry from an earlier cleanup policy. It precedes the recovery points, by which lowerPoints
-	// notices a crash in between.
-	r.Dir().writeCleanOffsets()
-	r.Dir().writeLogStarts()
-	r.Dir().writeRecoveryPoints()
+	r.lowerCleanOffset()
+	if r.mayExceed(commitlog.LogStartCheckpoint, r.P.LogStart()) {
+		r.Dir().writeLogStarts()
+	}
+	if r.mayExceed(commitlog.RecoveryPointCheckpoint, r.P.Log().Flushed()) {
+		r.Dir().writeRecoveryPoints()
+	}
 	return r.Dir().Err()
 }
 
-// lowerPoints does the same for logs that were found shorter than their recovery
+// lowerCleanOffset ignores the cleanup policy, because the entry can be from an earlier one.
+func (r *Replica) lowerCleanOffset() {
+	if r.mayExceed(commitlog.CleanerCheckpoint, r.P.Log().FirstDirty()) {
+		r.Dir().writeCleanOffsets()
+	}
+}
+
+func (r *Replica) mayExceed(checkpoint string, limit model.Offset) bool {
+	at, known := r.entryIn(checkpoint)
+	return !known || at > limit
+}
+
+// entryIn returns the replica's durable entry, or 0 if it has none. It is unknown until this process has written the file.
+// It waits for a write in progress, which may have taken an older value.
+func (r *Replica) entryIn(checkpoint string) (at model.Offset, known bool) {
+	d := r.Dir()
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	entries, known := d.written[checkpoint]
+	return entries[r.P.TP()], known
+}
+
+// unlessProvisional returns 0 for an offset that the replica's first batch may lower again, which would take one rewrite for
+// each replica of a replaced disk. Meanwhile, the name of the empty segment holds the offset.
+func (r *Replica) unlessProvisional(at model.Offset) model.Offset {
+	if r.P.AwaitsFirstBatch() && r.Dir().ds.hosts(r) {
+		return 0
+	}
+	return at
+}
+
+func (r *Replica) recoveryPoint() model.Offset { return r.unlessProvisional(r.P.Log().Flushed()) }
+
+// lowerPoints is CutBelow for logs that were found shorter than their recovery
 // points, before they get a role: a crash before the cut could be noted leaves such.
 func (ds *Dirs) lowerPoints() {
 	for _, d := range ds.all {
@@ -55,6 +90,9 @@ func (d *Dir) checkpoint(name string, value func(*Replica) (model.Offset, bool))
 		}
 	}
 	err := commitlog.WriteCheckpoint(d.fs, path.Join(d.Path, name), m)
+	if d.written[name] = m; err != nil {
+		delete(d.written, name)
+	}
 	d.writing.Unlock()
 	if err != nil {
 		d.fail(err)
@@ -82,9 +120,14 @@ func (r *Replica) promised() model.Offset {
 }
 
 func (d *Dir) writeRecoveryPoints() {
+	for r := range d.replicas() {
+		if r.P.CheckpointsMayBeAhead() { // after a crash, 0.5 notices a stale cleaner checkpoint only by the recovery point
+			r.lowerCleanOffset()
+		}
+	}
 	moved := map[*Replica]model.Offset{}
 	ok := d.checkpoint(commitlog.RecoveryPointCheckpoint, func(r *Replica) (model.Offset, bool) {
-		at := r.P.Log().Flushed()
+		at := r.recoveryPoint()
 		if r.Dir() == d && r.recorded.Load() != int64(at)+1 {
 			moved[r] = at
 		}
@@ -104,7 +147,7 @@ func (d *Dir) writeRecoveryPoints() {
 // recoveryPointsMoved tells whether one differs from what was written down.
 func (d *Dir) recoveryPointsMoved() bool {
 	for r := range d.replicas() {
-		if r.recorded.Load() != int64(r.P.Log().Flushed())+1 {
+		if r.recorded.Load() != int64(r.recoveryPoint())+1 {
 			return true
 		}
 	}
@@ -119,7 +162,10 @@ func (d *Dir) lacks(name string) bool {
 }
 
 func (d *Dir) writeLogStarts() {
-	d.checkpoint(commitlog.LogStartCheckpoint, func(r *Replica) (model.Offset, bool) { return r.P.LogStart(), r.P.LogStart() > 0 })
+	d.checkpoint(commitlog.LogStartCheckpoint, func(r *Replica) (model.Offset, bool) {
+		at := r.unlessProvisional(r.P.LogStart())
+		return at, at > 0
+	})
 }
 
 // Checkpoint writes all checkpoints of all directories now.

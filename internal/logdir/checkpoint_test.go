@@ -32,7 +32,7 @@ func TestTruncationLowersTheCleanerCheckpointUnderAnyPolicy(t *testing.T) {
 		p := alone{ds}.lead(t)
 		must(produce(p), produce(p), produce(p), p.Log().Flush(3))
 		ds.Checkpoint()
-		must(commitlog.WriteCheckpoint(fs, name, map[model.TopicPartition]model.Offset{orders: 3})) // from an earlier policy
+		ds.all[0].checkpoint(commitlog.CleanerCheckpoint, func(*Replica) (model.Offset, bool) { return 3, true }) // from an earlier policy
 		if crash {
 			_, err := p.Log().TruncateTo(1)
 			must(err)
@@ -41,6 +41,7 @@ func TestTruncationLowersTheCleanerCheckpointUnderAnyPolicy(t *testing.T) {
 		} else {
 			_, err := p.BecomeFollower(partition.State{Leader: 2, LeaderEpoch: 1, PartitionEpoch: 1})
 			must(err, p.Refetch(1, 1))
+			ds.all[0].checkpointRestartPoints()
 		}
 		if cleaned, err := commitlog.ReadCheckpoint(fs, name); err != nil || cleaned[orders] > 1 {
 			t.Errorf("crash %t: the checkpoint is %v: %v", crash, cleaned, err)

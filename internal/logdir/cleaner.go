@@ -87,17 +87,10 @@ func (c *cleaners) run(stop <-chan struct{}) {
 			return
 		case <-t.C:
 		}
-		for c.ds.loaded.Load() { // before, the dirtiest log may not be there yet
-			r := c.take()
-			if r == nil {
-				break
-			}
-			c.compact(r, stop)
+		for c.ds.loaded.Load() && c.compactRound(stop) { // before, the dirtiest log may not be there yet
 			c.retain()
-			select {
-			case <-stop:
+			if isClosed(stop) {
 				return
-			default:
 			}
 		}
 		c.retain()
@@ -126,8 +119,45 @@ func (c *cleaners) finishRebuilds() {
 	}
 }
 
-// take chooses the dirtiest log that needs it; it is busy until compact returns.
-func (c *cleaners) take() *Replica { return c.claim(c.dirtyLogs()) }
+// cleanerRound is how long a cleaner works from one list of dirty logs. That list, retention and the checkpoint each cover
+// all replicas, and so cost more than the compaction of a small log.
+const cleanerRound = time.Second
+
+// compactRound compacts logs, the dirtiest first, and reports whether there was any.
+func (c *cleaners) compactRound(stop <-chan struct{}) bool {
+	logs := c.dirtyLogs()
+	first := c.claim(slices.Clone(logs))
+	if first == nil {
+		return false
+	}
+	began := time.Now()
+	changed := map[*Dir]bool{first.Dir(): c.compact(first, stop)}
+	slices.SortStableFunc(logs, func(a, b dirtyLog) int { return cmp.Compare(b.ratio, a.ratio) })
+	for _, l := range logs {
+		if isClosed(stop) || time.Since(began) >= cleanerRound {
+			break
+		}
+		r := l.replica
+		if _, needed := c.dirtyRatio(r); needed && c.claimIfIdle(r) && c.compact(r, stop) {
+			changed[r.Dir()] = true
+		}
+	}
+	for _, d := range c.ds.all {
+		if changed[d] {
+			d.writeCleanOffsets()
+		}
+	}
+	return true
+}
+
+func isClosed(stop <-chan struct{}) bool {
+	select {
+	case <-stop:
+		return true
+	default:
+		return false
+	}
+}
 
 // dirtyLog is a log that needs compaction.
 type dirtyLog struct {
@@ -137,22 +167,36 @@ type dirtyLog struct {
 
 func (c *cleaners) dirtyLogs() (logs []dirtyLog) {
 	for _, r := range c.ds.hosted.list() {
-		if r.Dir().offline.Load() || !r.P.Log().Config().Compact || r.Dir().space.Take(0) != nil || r.isMoving() || !c.idle(r) {
-			continue
-		}
-		if _, removed := r.P.Log().RemovedAtOpen(); removed { // a failure would suspend compaction beyond the repair
-			continue
-		}
-		st, err := r.P.Log().Dirty(r.P.Compactable(), c.ds.cfg.TrustedNow())
-		switch {
-		case errors.Is(err, commitlog.ErrClosed):
-		case err != nil:
-			c.failed(r, err)
-		case st.Needed:
-			logs = append(logs, dirtyLog{r, st.Ratio})
+		if ratio, needed := c.dirtyRatio(r); needed {
+			logs = append(logs, dirtyLog{r, ratio})
 		}
 	}
 	return logs
+}
+
+func (c *cleaners) dirtyRatio(r *Replica) (ratio float64, needed bool) {
+	if r.Dir().offline.Load() || !r.P.Log().Config().Compact || r.Dir().space.Take(0) != nil || r.isMoving() || !c.idle(r) {
+		return 0, false
+	}
+	if _, removed := r.P.Log().RemovedAtOpen(); removed { // a failure would suspend compaction beyond the repair
+		return 0, false
+	}
+	st, err := r.P.Log().Dirty(r.P.Compactable(), c.ds.cfg.TrustedNow())
+	if err != nil {
+		c.failed(r, err)
+	}
+	return st.Ratio, err == nil && st.Needed
+}
+
+// claimIfIdle makes the log busy until compact returns.
+func (c *cleaners) claimIfIdle(r *Replica) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.idleLocked(r) {
+		return false
+	}
+	c.mu.busy[r] = true
+	return true
 }
 
 // claim takes the dirtiest of the logs that are still idle. Cleaners wake up together, and so have the same list.
@@ -197,7 +241,7 @@ func (c *cleaners) forget(r *Replica) {
 	delete(c.mu.uncleanable, r)
 }
 
-func (c *cleaners) compact(r *Replica, stop <-chan struct{}) {
+func (c *cleaners) compact(r *Replica, stop <-chan struct{}) (completed bool) {
 	_, err := r.P.Compact(commitlog.CompactOptions{
 		Bound: r.P.Compactable(), Now: c.ds.cfg.Now(), MapBytes: c.mapBytes(), Throttle: c.throttle, Stop: stop,
 		Hold: r.P.TombstoneHold(c.ds.cfg.TombstoneHold), Trusted: c.ds.cfg.TrustedNow(),
@@ -213,10 +257,10 @@ func (c *cleaners) compact(r *Replica, stop <-chan struct{}) {
 	}
 	c.mu.Unlock()
 	if err != nil {
-		return
+		return false
 	}
 	c.compacts.Add(1)
-	r.Dir().writeCleanOffsets()
+	return true
 }
 
 // mapBytes is one cleaner's part of log.cleaner.dedupe.buffer.size.
@@ -279,7 +323,7 @@ func (ds *Dirs) Cleaning() (compactions int64, uncleanable []model.TopicPartitio
 // writeCleanOffsets writes what has been compacted in a directory.
 func (d *Dir) writeCleanOffsets() {
 	d.checkpoint(commitlog.CleanerCheckpoint, func(r *Replica) (model.Offset, bool) {
-		at := r.P.Log().FirstDirty()
+		at := r.unlessProvisional(r.P.Log().FirstDirty())
 		return at, r.P.Log().Config().Compact && at > 0
 	})
 }

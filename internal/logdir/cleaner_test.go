@@ -2,7 +2,12 @@ package logdir
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"tidemark/internal/commitlog"
+	"tidemark/internal/partition"
+	"tidemark/internal/vfs"
 )
 
 func TestCleanersThatWakeTogetherEachGetALog(t *testing.T) {
@@ -17,4 +22,27 @@ func TestCleanersThatWakeTogetherEachGetALog(t *testing.T) {
 			t.Errorf("after cleaner %d, logs are waiting: %t", i, waiting)
 		}
 	}
+}
+
+func TestShortCompactionsShareOneCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const replicas, name = 20, "d/" + commitlog.CleanerCheckpoint
+		config, disk, writes := commitlog.DefaultConfig(), vfs.NewMem(), 0
+		config.Compact = true
+		f := openFollowers(t, vfs.NewFaulty(disk, func(op vfs.Op) error {
+			if op.Kind == vfs.OpRename && op.Name == name {
+				writes++
+			}
+			return nil
+		}), config)
+		defer f.close(false)
+		f.create(replicas)
+		f.fetch(0, 0)
+		f.each(func(p *partition.Partition) error { return p.Log().Roll() })
+		f.Tune(Tuning{Cleaners: 1, CleanerBackoff: time.Second})
+		pass(time.Minute)
+		if cleaned, err := commitlog.ReadCheckpoint(disk, name); len(cleaned) != replicas || writes != 1 {
+			t.Errorf("after %d writes, the checkpoint has %v: %v", writes, cleaned, err)
+		}
+	})
 }

@@ -49,7 +49,13 @@ type Dir struct {
 
 	scrubPass atomic.Int64 // a time.Duration; see estimateScrubPass
 
-	writing      sync.Mutex // one writer of checkpoints at a time
+	// Settle's work.
+	unnamed     []*Replica // new replicas without a partition.metadata
+	lostRecords bool       // the high watermark checkpoint lacks what a new replica is missing
+
+	writing sync.Mutex                                       // one writer of checkpoints at a time
+	written map[string]map[model.TopicPartition]model.Offset // their entries by file name; guarded by writing
+
 	flushes      *flushQueue
 	writeBacks   *writeBackQueue
 	writer       chan *backlogWriter // holds it while it is not in use
@@ -78,6 +84,7 @@ func openDir(ds *Dirs, l Location) (*Dir, error) {
 	d := &Dir{Location: l, ds: ds, fs: fsys, lastEpoch: model.NoBrokerEpoch,
 		flushes: newFlushQueue(), flushChanged: make(chan struct{}, 1), moved: make(chan struct{}, 1),
 		removals: removals{added: make(chan struct{}, 1)}, writeBacks: newWriteBackQueue()}
+	d.written = map[string]map[model.TopicPartition]model.Offset{}
 	d.writer = newBacklogWriter(d)
 	d.space = newSpace(d, &ds.cfg)
 	d.space.evict = d.evictKept

@@ -52,6 +52,8 @@ func (d *Dir) belongs(tp model.TopicPartition, id model.TopicID) (bool, error) {
 		return true, nil
 	case err == nil && ok && !differInOne(have.String(), id.String()):
 		return false, nil
+	case err == nil && !ok && !d.clean && d.isNew(dir): // a crash came before Settle
+		return true, commitlog.WritePartitionMetadata(d.fs, dir, id)
 	case err == nil && !ok:
 		err = errors.New("the file is missing")
 	case err == nil:
@@ -62,6 +64,12 @@ func (d *Dir) belongs(tp model.TopicPartition, id model.TopicID) (bool, error) {
 	}
 	d.ds.tellRebuilt(tp, "partition.metadata", err)
 	return true, nil
+}
+
+// isNew reports whether a replica's directory has only empty and temporary files.
+func (d *Dir) isNew(dir string) bool {
+	files, err := d.fs.List(dir)
+	return err == nil && !slices.ContainsFunc(files, func(f vfs.Entry) bool { return f.Size > 0 && path.Ext(f.Name) != vfs.TempSuffix })
 }
 
 func differInOne(x, y string) bool {

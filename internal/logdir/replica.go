@@ -60,7 +60,9 @@ func (r *Replica) MissingUpTo() model.Offset { return model.Offset(r.missing.Loa
 // when SetMissing returns, if the directory works.
 func (r *Replica) SetMissing(at model.Offset) {
 	r.missing.Store(max(r.missing.Load(), int64(at)))
-	r.Dir().writeHighWatermarks()
+	if written, _ := r.entryIn(commitlog.HighWatermarkCheckpoint); written < at {
+		r.Dir().writeHighWatermarks()
+	}
 }
 
 // ClearMissing ends that and returns what was missing.
@@ -180,7 +182,8 @@ func (d *Dir) openReplica(o partition.Options) (*Replica, error) {
 		return nil, d.leaveUnopened(o, err)
 	}
 	r.P = p
-	if d.recoveryPoints[tp] > p.Log().Flushed() { // a crash came between a cut and its note, or took a tail that had been synced
+	// A crash came between a truncation and CutBelow, or took a tail that had been synced.
+	if d.recoveryPoints[tp] > p.Log().Flushed() || d.cleanOffsets[tp] > p.LogEnd() {
 		d.ahead.Store(true)
 	}
 	if p.LogEnd() < promised { // a power loss: the records were committed before they were synced here
@@ -200,7 +203,7 @@ func (d *Dir) openReplica(o partition.Options) (*Replica, error) {
 
 // replaceWithEmpty turns a replica's directory into a stray. Its checkpoint entries apply to the new one.
 func (d *Dir) replaceWithEmpty(tp model.TopicPartition, id model.TopicID) error {
-	to, err := d.rename(tp, commitlog.DirStray)
+	to, err := d.renameToStray(tp)
 	if err != nil {
 		return err
 	}
@@ -215,7 +218,7 @@ func (d *Dir) replaceWithEmpty(tp model.TopicPartition, id model.TopicID) error 
 	return d.fs.SyncDir(d.Path)
 }
 
-// createReplica makes a new, empty replica. Its directory's name is durable after Settle.
+// createReplica makes a new, empty replica. It is durable after Settle.
 func (d *Dir) createReplica(o partition.Options) (*Replica, error) {
 	dir := path.Join(d.Path, o.TP.String())
 	d.forgetOld(o.TP)
@@ -227,23 +230,46 @@ func (d *Dir) createReplica(o partition.Options) (*Replica, error) {
 		if err := d.fs.MkdirAll(dir); err != nil {
 			return nil, err
 		}
-		if err := commitlog.BeginPartitionMetadata(d.fs, dir, o.TopicID); err != nil {
-			return nil, err
-		}
 	}
 	d.unsettled = true
 	o.LogOptions.Empty = !there
-	return d.openReplica(o)
+	r, err := d.openReplica(o)
+	if err == nil && !there {
+		d.unnamed = append(d.unnamed, r)
+	}
+	return r, err
 }
 
-// Settle makes the names of all replicas durable that Place has made. Until then
+// createBatch is how many new replicas get their partition.metadata concurrently, so that the file system combines the syncs.
+const createBatch = 32
+
+func (d *Dir) writeTopicIDs() {
+	var wg sync.WaitGroup
+	for _, r := range d.unnamed {
+		wg.Go(func() {
+			if err := commitlog.WritePartitionMetadata(d.fs, r.P.Log().Dir(), r.P.TopicID()); err != nil {
+				r.P.Offline(err) // before it can take a role
+				r.Failed(r.P, err)
+			}
+		})
+	}
+	wg.Wait()
+	d.unnamed = nil
+}
+
+// Settle makes all replicas durable that Place has made. Until then
 // none of them may take a role.
 func (ds *Dirs) Settle() {
 	for _, d := range ds.all {
+		if d.lostRecords {
+			d.lostRecords = false
+			d.writeHighWatermarks()
+		}
 		if !d.unsettled || d.offline.Load() {
 			continue
 		}
 		d.unsettled = false
+		d.writeTopicIDs()
 		if err := d.fs.SyncDir(d.Path); err != nil {
 			d.fail(err)
 		}
@@ -278,7 +304,11 @@ func (ds *Dirs) Place(named model.DirectoryID, o partition.Options) (*Replica, e
 	}
 	ds.hosted.add(r)
 	if lost > r.P.LogEnd() {
-		r.SetMissing(lost) // invariant 3
+		r.missing.Store(int64(max(r.MissingUpTo(), lost))) // invariant 3
+		r.Dir().lostRecords = true
+	}
+	if len(d.unnamed) >= createBatch {
+		d.writeTopicIDs()
 	}
 	ds.lowerPoints()
 	return r, nil
@@ -352,17 +382,36 @@ func (ds *Dirs) retire(gone []*Replica, keep bool) {
 		ds.cancelMove(r)
 		ds.preferred.set(r.P.TP(), r.P.TopicID(), r.Dir())
 	}
+	renamed := map[*Dir][]removal{}
 	for _, r := range gone {
-		r.delete(keep)
+		if x, ok := r.delete(keep); ok {
+			renamed[r.Dir()] = append(renamed[r.Dir()], x)
+		}
 	}
 	for _, d := range ds.all {
 		if slices.ContainsFunc(gone, func(r *Replica) bool { return r.Dir() == d }) {
+			d.scheduleRemovals(renamed[d])
 			d.writeCheckpoints() // what is made under the same name next begins anew // invariant 4
 		}
 	}
 }
 
-func (r *Replica) delete(keep bool) {
+// scheduleRemovals syncs the new names first, or a crash could bring back a replica with only some of its files.
+func (d *Dir) scheduleRemovals(renamed []removal) {
+	if len(renamed) == 0 {
+		return
+	}
+	if err := d.fs.SyncDir(d.Path); err != nil {
+		d.fail(err)
+		return
+	}
+	for _, x := range renamed {
+		d.removals.add(x.path, x.due)
+	}
+}
+
+// delete closes the replica and renames its directory. If ok, the caller schedules the removal.
+func (r *Replica) delete(keep bool) (x removal, ok bool) {
 	d, tp := r.Dir(), r.P.TP()
 	delay, start, end := r.P.Log().Config().FileDeleteDelay, r.P.LogStart(), r.P.LogEnd()
 	_ = r.P.Close(keep) // only files that stay need a flush
@@ -370,29 +419,30 @@ func (r *Replica) delete(keep bool) {
 	d.ds.checks.forget(r)
 	perform(r.P)
 	if d.offline.Load() {
-		return
+		return x, false
 	}
 	if keep {
 		if err := d.setAside(tp); err != nil {
 			d.fail(err)
 		}
-		return
+		return x, false
 	}
-	to, err := d.rename(tp, commitlog.DirDeleted)
+	to := d.uniquePath(tp, commitlog.DirDeleted)
+	err := d.fs.Rename(path.Join(d.Path, tp.String()), to)
 	if d.isRemovedByHand(err) {
 		d.ds.cfg.Events.Emit(eventOf(journal.ReplicaDeleted, tp, "", "its directory was already removed"))
-		return
+		return x, false
 	}
 	if err != nil {
 		d.fail(err)
-		return
+		return x, false
 	}
-	d.removals.add(to, d.ds.cfg.Now().Add(delay))
 	e := eventOf(journal.ReplicaDeleted, tp, "", "directory renamed to "+path.Base(to))
 	if e.Dir, e.Offset, e.LogEnd = d.Path, start, end; end > start {
 		e.Detail = fmt.Sprintf("it held offsets %d to %d; %s", start, end-1, e.Detail)
 	}
 	d.ds.cfg.Events.Emit(e)
+	return removal{to, d.ds.cfg.Now().Add(delay)}, true
 }
 
 // SetStrayAside renames the directories of replicas that nobody wanted.
@@ -410,7 +460,7 @@ func (d *Dir) setAside(tp model.TopicPartition) error {
 	if d.offline.Load() {
 		return nil
 	}
-	to, err := d.rename(tp, commitlog.DirStray)
+	to, err := d.renameToStray(tp)
 	if d.isRemovedByHand(err) {
 		return nil
 	}
@@ -421,9 +471,9 @@ func (d *Dir) setAside(tp model.TopicPartition) error {
 	return nil
 }
 
-// rename moves a replica's directory aside under a new name of the given kind.
-func (d *Dir) rename(tp model.TopicPartition, kind commitlog.DirKind) (string, error) {
-	to := d.uniquePath(tp, kind)
+// renameToStray durably moves a replica's directory aside.
+func (d *Dir) renameToStray(tp model.TopicPartition) (string, error) {
+	to := d.uniquePath(tp, commitlog.DirStray)
 	if err := d.fs.Rename(path.Join(d.Path, tp.String()), to); err != nil {
 		return "", err
 	}

@@ -58,6 +58,7 @@ func (a alone) lead(t *testing.T) *partition.Partition {
 			t.Fatal(err)
 		}
 	}
+	a.Settle()
 	p := a.Replicas()[0].P
 	if err := p.BecomeLeader(partition.State{Leader: 1, Replicas: []model.BrokerID{1}, ISR: []model.BrokerID{1}}); err != nil {
 		t.Fatal(err)

@@ -26,6 +26,7 @@ func openLeaders(t *testing.T, fs vfs.FS, s Settings, n int) twoDirs {
 		_, err := ds.Place(model.DirectoryID{9}, o)
 		d.must(err)
 	}
+	ds.Settle()
 	for _, r := range ds.Replicas() {
 		d.must(r.P.BecomeLeader(partition.State{Leader: 1, Replicas: []model.BrokerID{1}, ISR: []model.BrokerID{1}}))
 		perform(r.P)

@@ -193,6 +193,9 @@ func (p *Partition) writeRun(data []byte, run []LeaderBatch, at stamp, a Append,
 		run[i].batch.Stamp(at.base, at.epoch)
 		at.base = run[i].batch.NextOffset()
 	}
+	if err := p.lowerCheckpoints(); err != nil {
+		return err
+	}
 	info, err := p.log.Append(data)
 	if err != nil {
 		return p.writeRefused(len(data), err)
@@ -329,6 +332,9 @@ func (p *Partition) publishAppend(batches []byte, info commitlog.AppendInfo, now
 	core, ok := p.mu.role.(leading)
 	if !ok { // only Offline changes the role without appendMu
 		return fmt.Errorf("%s: %w", p.tp, ErrStorage)
+	}
+	if end := core.core.LogEnd(); p.log.End() < end {
+		return p.failedLocked(fmt.Errorf("the log end offset went back from %d to %d", end, p.log.End()))
 	}
 	written := now
 	if acksAll && p.acked != nil {

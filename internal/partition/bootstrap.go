@@ -46,11 +46,12 @@ func (p *Partition) StartFromRemote(epoch model.LeaderEpoch, leaderStart model.O
 		return p.remoteError(errors.New("tiered storage is being disabled; wait until the leader has copied its records back, " +
 			"or cancel with remote.storage.enable=true"))
 	}
-	defer p.recordMove(CauseTieredStart, p.log.LogStart())
+	oldStart := p.log.LogStart()
+	defer p.recordMove(CauseTieredStart, oldStart)
 	if err := p.log.StartFromRemote(leaderStart, s); err != nil {
 		return p.writeFailed(err)
 	}
-	if err := p.cutBelow(); err != nil {
+	if err := p.noteTruncation(oldStart); err != nil {
 		return err
 	}
 	p.mu.Lock()

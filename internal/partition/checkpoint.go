@@ -35,3 +35,38 @@ func (p *Partition) limitTailGap(end model.Offset) {
 		p.tailGap.Store(&tailGap{from: min(gap.from, end), to: end})
 	}
 }
+
+// noteTruncation follows a truncation that may have left checkpoints too high. A recovery point or a cleaner checkpoint beyond
+// the log end is harmless until the log grows, so they wait for the next append: one write then serves all replicas that
+// were truncated together. Two cases cannot wait: after a crash, the old log start offset would move even an empty log,
+// and a corrupt tail would extend to the old recovery point. The caller holds appendMu.
+func (p *Partition) noteTruncation(oldStart model.Offset) error {
+	p.skippedTo.Store(0)
+	p.truncated.Store(true)
+	if p.log.LogStart() < oldStart || p.log.Damages() != nil {
+		return p.lowerCheckpoints()
+	}
+	return nil
+}
+
+// lowerCheckpoints precedes every append. The caller holds appendMu.
+func (p *Partition) lowerCheckpoints() error {
+	if !p.truncated.Load() || p.storage == nil {
+		return nil
+	}
+	if err := p.storage.CutBelow(p); err != nil {
+		return p.failed(err)
+	}
+	p.truncated.Store(false)
+	return nil
+}
+
+// CheckpointsMayBeAhead reports whether a truncation has yet to be followed by Storage.CutBelow.
+func (p *Partition) CheckpointsMayBeAhead() bool { return p.truncated.Load() }
+
+// AwaitsFirstBatch reports whether the log was emptied at the leader's log start offset, and has yet to fetch its records.
+// The first batch can begin below that offset, and then restarts the log again.
+func (p *Partition) AwaitsFirstBatch() bool {
+	at := model.Offset(p.skippedTo.Load())
+	return at > 0 && at == p.log.End() && !p.caughtUp.Load()
+}

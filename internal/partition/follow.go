@@ -219,6 +219,9 @@ func (p *Partition) writeReplicated(batches []byte, fetched, leaderStart model.O
 			return commitlog.AppendInfo{}, err
 		}
 	}
+	if err := p.lowerCheckpoints(); err != nil {
+		return commitlog.AppendInfo{}, err
+	}
 	info, err := p.log.Append(batches)
 	if errors.Is(err, commitlog.ErrFull) && p.log.End() < end {
 		// What made way for the first batch: without it the log would end below its own

@@ -141,7 +141,7 @@ func (p *Partition) leadMirror(next MirrorRole) error {
 		return err
 	}
 	p.setCommitted(min(p.HighWatermark(), p.log.End()))
-	return p.cutBelow()
+	return nil
 }
 
 // rewind precedes the removal of committed records. After a crash, a log that ends below its checkpoint would count as
@@ -242,6 +242,9 @@ func (p *Partition) admitMirroredProducers(batches []byte) ([]byte, error) {
 }
 
 func (p *Partition) writeUnchanged(batches []byte) error {
+	if err := p.lowerCheckpoints(); err != nil {
+		return err
+	}
 	info, err := p.log.Append(batches)
 	if err != nil {
 		err = p.writeRefused(len(batches), err)

@@ -33,9 +33,8 @@ type Storage interface {
 	// Rolled: flush the log up to the offset, some time if a segment was closed,
 	// and as soon as possible with flush on ack; then call Flushed and Perform.
 	Rolled(p *Partition, upTo model.Offset)
-	// CutBelow: a truncation cut below the recovery point or the log start; write
-	// both checkpoints before anything else is appended. An error: they can't be
-	// written, so nothing may be.
+	// CutBelow lowers the recovery point, log start and cleaner checkpoints that a
+	// truncation has left too high. After an error, nothing may be appended.
 	CutBelow(p *Partition) error
 	// Rewind writes the high watermark checkpoint now, because a mirror has lowered
 	// the high watermark on purpose. After an error, the log must not be truncated.
@@ -167,6 +166,9 @@ type Partition struct {
 	}
 
 	watchers watchers
+
+	truncated atomic.Bool  // see CheckpointsMayBeAhead; written under appendMu
+	skippedTo atomic.Int64 // see AwaitsFirstBatch
 
 	caughtUp atomic.Bool // the last fetch response brought the log to the leader's high watermark
 	// restoredTo is the log end after the last Restore of the current repair.

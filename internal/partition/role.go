@@ -277,10 +277,14 @@ func (p *Partition) offlineLocked(err error) bool {
 // for the caller.
 func (p *Partition) failed(err error) error {
 	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.failedLocked(err)
+}
+
+func (p *Partition) failedLocked(err error) error {
 	if p.offlineLocked(err) {
 		p.mu.pending.failed = err
 	}
-	p.mu.Unlock()
 	return fmt.Errorf("%s: %w: %w", p.tp, ErrStorage, err)
 }
 

@@ -81,15 +81,16 @@ func (p *Partition) truncate(off model.Offset, why replica.Reason) error {
 			return err
 		}
 	}
-	defer p.recordMove(restartCause(why), p.log.LogStart())
+	oldStart := p.log.LogStart()
+	defer p.recordMove(restartCause(why), oldStart)
 	info, err := p.log.Truncate(off, refetchReasons[why].disposal)
 	if err != nil {
 		return p.writeFailed(err)
 	}
 	// Stale checkpoints above the new end would make crash recovery skip or delete the records
 	// appended next.
-	if info.FlushedLowered || info.StartLowered {
-		if err := p.cutBelow(); err != nil {
+	if info.FlushedLowered || info.StartLowered || info.CleanedLowered {
+		if err := p.noteTruncation(oldStart); err != nil {
 			return err
 		}
 	}
@@ -130,16 +131,6 @@ func (p *Partition) beforeUnexplainedGap(off model.Offset) model.Offset {
 	return off
 }
 
-func (p *Partition) cutBelow() error {
-	if p.storage == nil {
-		return nil
-	}
-	if err := p.storage.CutBelow(p); err != nil {
-		return p.failed(err)
-	}
-	return nil
-}
-
 func (p *Partition) publishTruncated(end model.Offset, why replica.Reason) {
 	p.limitTailGap(end)
 	p.mu.Lock()
@@ -168,7 +159,8 @@ func (p *Partition) truncateFully(off model.Offset, why replica.Reason) error {
 	if why == replica.ReasonDamaged { // else the leader has deleted it all
 		p.removing(p.log.Start(), why)
 	}
-	defer p.recordMove(restartCause(why), p.log.LogStart())
+	oldStart := p.log.LogStart()
+	defer p.recordMove(restartCause(why), oldStart)
 	reason := refetchReasons[why]
 	if reason.warning != "" {
 		p.logger.Warn(reason.warning+"; rebuilding it from the leader", "dir", p.log.Dir(), "end", p.log.End())
@@ -180,8 +172,11 @@ func (p *Partition) truncateFully(off model.Offset, why replica.Reason) error {
 	if err := p.log.Restart(off, reason.disposal); err != nil { // epochs go with it (KAFKA-9491)
 		return p.writeFailed(err)
 	}
-	if err := p.cutBelow(); err != nil {
+	if err := p.noteTruncation(oldStart); err != nil {
 		return err
+	}
+	if why == replica.ReasonBelowLogStart {
+		p.skippedTo.Store(int64(off))
 	}
 	p.mu.Lock()
 	p.mu.producers.Reset()

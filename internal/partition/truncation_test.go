@@ -324,11 +324,13 @@ func TestCutThatCannotBeNoted(t *testing.T) {
 			}
 			h.follow(2)
 			h.unwritable = errors.New("input/output error")
-			if err := cut(h.p); !errors.Is(err, ErrStorage) {
+			if err := cut(h.p); err != nil {
 				t.Errorf("cut: %v", err)
 			}
-			err := h.p.AppendAsFollower(Replicated{Epoch: 2, Offset: h.p.LogEnd(), Records: batch("v")})
-			if !errors.Is(err, ErrStorage) {
+			end, next := h.p.LogEnd(), batch("v")
+			next.Stamp(end, 2)
+			err := h.p.AppendAsFollower(Replicated{Epoch: 2, Offset: end, Records: next})
+			if !errors.Is(err, ErrStorage) || h.p.Log().End() != end {
 				t.Errorf("append after it: %v", err)
 			}
 		})
@@ -384,5 +386,33 @@ func TestCutWakesParkedFetches(t *testing.T) {
 	})
 	if !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Fatal(err)
+	}
+}
+
+func TestNewLeaderLowersTheCheckpointsBeforeItsFirstAppend(t *testing.T) {
+	h := newHost(t)
+	h.write(run{1, []int{2, 2}})
+	h.follow(2)
+	if err := errors.Join(h.p.Log().Flush(4), h.p.TruncateTo(2, 2)); err != nil {
+		t.Fatal(err)
+	}
+	h.lead(3, 1)
+	for range 2 {
+		if h.append(Append{}, "v"); h.lowered != 1 {
+			t.Errorf("%d calls of CutBelow, want 1", h.lowered)
+		}
+	}
+}
+
+func TestLeaderWhoseLogEndGoesBackStopsOnlyItself(t *testing.T) {
+	h := newHost(t)
+	h.lead(1, 1, 2)
+	h.append(Append{}, "a", "b", "c")
+	if err := h.p.truncate(0, replica.ReasonDiverged); err != nil { // no leader may do this
+		t.Fatal(err)
+	}
+	_, err := h.p.AppendAsLeader(batch("d"), Append{Epoch: model.NoLeaderEpoch})
+	if h.perform(); !errors.Is(err, ErrStorage) || h.failed == nil {
+		t.Errorf("the append returned %v, and the replica's failure is %v", err, h.failed)
 	}
 }
