@@ -53,8 +53,13 @@ func TestCrowdBeyondTheLimits(t *testing.T) {
 		if consumed.Load() != consumers*batches || node.Omitted[report.ListUnconsumed] != 45_000 {
 			t.Errorf("%d records were consumed, and the report omits %v", consumed.Load(), node.Omitted)
 		}
-		if !answer.Healthy || !strings.Contains(fmt.Sprint(answer.Unknown), "partitions that groups leave out") {
+		if !strings.Contains(fmt.Sprint(answer.Unknown), "partitions that groups leave out") {
 			t.Errorf("%s %v", answer.Sentence, answer.Unknown)
+		}
+		for _, f := range answer.Findings {
+			if f.Severity != explain.Note && f.Code != explain.CodeSessionsFull || f.AffectsClients {
+				t.Errorf("finding: %s", describe(f))
+			}
 		}
 		for _, in := range newMonitor(c).incidents() {
 			t.Errorf("incident: %s", describe(in.Cause))
