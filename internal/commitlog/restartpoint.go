@@ -276,7 +276,9 @@ func (ld *loader) syncRebuiltIndexes(from, end model.Offset) error {
 				continue
 			}
 			s.restoreLostStamp()
-			if err := s.writeIndexes(ld.fs); err != nil {
+			if err := s.writeIndexes(vfs.WithoutReserve(ld.fs)); vfs.IsShortage(err) {
+				continue // the log must open on a full disk, and a lookup or the scrub has a torn index rebuilt
+			} else if err != nil {
 				return err
 			}
 			s.indexVersion.Add(1)
