@@ -230,7 +230,8 @@ func (r *referenceRun) restart(ctx context.Context) (metrics, error) {
 	stopped, err := r.countHandovers("of the shutdown", func() (metrics, error) {
 		begin, syncs := time.Now(), r.syncs.Hits()
 		err := r.n.p.Stop(referenceLimit)
-		return metrics{{"graceful shutdown, s", time.Since(begin).Seconds()}, {"syncs of the shutdown", float64(r.syncs.Hits() - syncs)}}, err
+		return metrics{{"graceful shutdown, s", time.Since(begin).Seconds()},
+			{"syncs of the shutdown", float64(r.syncs.Hits() - syncs)}}, err
 	})
 	if err != nil {
 		return nil, err
