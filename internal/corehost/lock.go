@@ -13,6 +13,12 @@ const (
 	recheckInterval = 100 * time.Millisecond
 )
 
+// recheckAmong returns the interval for one of that many queued requests. The checks of thousands, as in the rebalance
+// of a large group, would otherwise take the CPU time that the queue needs to drain.
+func recheckAmong(queued int) time.Duration {
+	return min(max(time.Duration(queued)*time.Millisecond, recheckInterval), appendStallLimit)
+}
+
 // mutex is a lock whose waiters can give up. Its holder appends to the log, which a disk can
 // block indefinitely. It needs a capacity of 1.
 type mutex chan struct{}
@@ -30,11 +36,11 @@ func (m mutex) tryLock() bool {
 }
 
 // lockUnless takes the lock, or returns the first error of giveUp while another goroutine holds it.
-func (m mutex) lockUnless(giveUp func() error) error {
+func (m mutex) lockUnless(giveUp func() error, interval time.Duration) error {
 	if m.tryLock() {
 		return nil
 	}
-	recheck := time.NewTicker(recheckInterval)
+	recheck := time.NewTicker(interval)
 	defer recheck.Stop()
 	for {
 		if err := giveUp(); err != nil {

@@ -44,7 +44,7 @@ func (h *Host[C]) Stats(inspect func(core C)) Stats {
 func (s *Stats) Active() int { return s.Partitions - s.Loading - s.Failed }
 
 func (l *Leadership[C]) addTo(s *Stats, inspect func(C)) {
-	if l.mu.lockUnless(l.unavailable) != nil {
+	if l.mu.lockUnless(l.unavailable, recheckInterval) != nil {
 		s.Partitions, s.Failed = s.Partitions+1, s.Failed+1
 		return
 	}
@@ -70,8 +70,8 @@ func (l *Leadership[C]) lockForEvent(giveUp func() error) (time.Time, error) {
 		m.queue.Observe(0)
 		return arrived, nil
 	}
-	m.queued.Add(1)
-	err := l.mu.lockUnless(giveUp)
+	queued := m.queued.Add(1)
+	err := l.mu.lockUnless(giveUp, recheckAmong(int(queued)))
 	m.queued.Add(-1)
 	start := time.Now()
 	m.queue.Observe(start.Sub(arrived))
