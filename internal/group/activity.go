@@ -71,6 +71,8 @@ func (g *group) setOffset(tp model.TopicPartition, o Offset) {
 	if old, had := g.offsets[tp]; had {
 		g.commitInterval = time.Duration(o.CommitTime-old.CommitTime) * time.Millisecond
 		g.offsetsBytes -= old.bytes(tp)
+	} else {
+		g.offsetTopics.add(tp.Topic)
 	}
 	g.offsets[tp] = o
 	g.hadMarks = g.hadMarks || o.mark != nil

@@ -126,7 +126,7 @@ func (c *Core) TopicsDeleted(topics map[string]model.TopicID) coreio.Effects {
 		id, ok := topics[topic]
 		return ok && o.belongsTo(id)
 	}
-	for _, id := range c.names() {
+	for _, id := range c.possibleReaders(topics) {
 		g := c.groups[id]
 		if g.state == Dead {
 			continue
@@ -137,6 +137,21 @@ func (c *Core) TopicsDeleted(topics map[string]model.TopicID) coreio.Effects {
 		c.removeOffsets(g, g.partitionsWithOffsets(deleted))
 	}
 	return c.take()
+}
+
+// possibleReaders returns the IDs of the groups that may have state for one of the topics, in order. // invariant 5
+func (c *Core) possibleReaders(topics map[string]model.TopicID) (ids []string) {
+	var filter topicFilter
+	for name := range topics {
+		filter.add(name)
+	}
+	for id, g := range c.groups {
+		if g.offsetTopics.mayOverlap(filter) || g.share != nil || len(g.pendingOffsets)+len(g.inFlight) > 0 {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 func (c *Core) removeOffsets(g *group, tps []model.TopicPartition) {

@@ -41,6 +41,7 @@ type group struct {
 	uncommitted *change // the latest change, until it is committed
 
 	offsets        map[model.TopicPartition]Offset
+	offsetTopics   topicFilter                              // every topic that offsets has ever had
 	pendingOffsets map[model.TopicPartition][]pendingOffset // in log order
 	inFlight       map[model.TopicPartition]int             // writes that will change the offset
 	inFlightTxn    counts[model.TopicPartition]             // the transactional ones among them
