@@ -23,8 +23,6 @@ type fault struct {
 	restartsVictim bool
 	// restartFirst restarts node 1 instead of the active controller, which is missing or a part of the fault.
 	restartFirst bool
-	// stallsWrites allows for a known issue: after a stall, a healthy group can have a brief incident of its own.
-	stallsWrites bool
 }
 
 var three, four = virtual.Layout{Nodes: 3}, virtual.Layout{Nodes: 4}
@@ -35,8 +33,8 @@ var faults = []fault{
 	{name: "slow-disk", layout: four, cause: "FOLLOWER_DISK_SLOW broker 4",
 		begin: func(s *stage) { s.victim.Disk.Slow(400 * time.Millisecond) }},
 	{name: "leftover-throttle", layout: four, cause: `\w+ setting \w+.replication.throttled.rate`,
-		prepare: throttleReplication, begin: restartBehindBacklog, restartsVictim: true, stallsWrites: true},
-	{name: "throttled-reassignment", layout: four, cause: `(MOVING broker \d|\w+ setting \S+) \(throttle\)`, stallsWrites: true,
+		prepare: throttleReplication, begin: restartBehindBacklog, restartsVictim: true},
+	{name: "throttled-reassignment", layout: four, cause: `(MOVING broker \d|\w+ setting \S+) \(throttle\)`,
 		prepare: func(s *stage) { s.writeBacklog(); s.workload.Store(&workload{recordBytes: 1500}) },
 		begin:   func(s *stage) { throttleReplication(s); s.Pass(5 * time.Second); s.replaceFollowers() }},
 	{name: "cut-link", layout: three, cause: "NETWORK network 2-3", restartFirst: true,

@@ -58,7 +58,6 @@ func (f fault) run(t *testing.T) {
 		g.queried = n
 	}
 	g.restarted = append(g.restarted, n)
-	g.allowsBriefLag = f.stallsWrites
 	n.Stop()
 	c.Pass(2 * time.Second)
 	n.Start()
@@ -86,8 +85,6 @@ type grader struct {
 	cause     *regexp.Regexp
 	queried   *virtual.Node
 	restarted []*virtual.Node // without maintenance mode, so each may have an incident
-
-	allowsBriefLag bool // see fault.stallsWrites
 }
 
 // describe returns "CODE KIND ID (RESOURCE): SENTENCE".
@@ -126,10 +123,6 @@ func (g *grader) isRestart(in incident.Incident) bool {
 		slices.ContainsFunc(g.restarted, func(n *virtual.Node) bool { return in.Cause.Culprit.ID == fmt.Sprint(n.ID) })
 }
 
-func isBriefLag(in incident.Incident) bool {
-	return in.Cause.Code == explain.CodeGroupFallsBehind && in.End != nil && in.End.Sub(in.Start) <= 30*time.Second
-}
-
 func (g *grader) grade(when string) {
 	answer, incidents := g.query(when)
 	if len(answer.Findings) == 0 || !g.isCause(answer.Findings[0]) {
@@ -148,10 +141,6 @@ func (g *grader) grade(when string) {
 		}
 	}
 	incidents = slices.DeleteFunc(incidents, g.isRestart)
-	if g.allowsBriefLag && slices.ContainsFunc(incidents, isBriefLag) {
-		g.T.Logf("%s: known issue: a healthy group has a brief incident", when)
-		incidents = slices.DeleteFunc(incidents, isBriefLag)
-	}
 	if len(incidents) != 1 || !g.isCause(incidents[0].Cause) || incidents[0].End != nil && !betweenOutages {
 		g.T.Errorf("%s: want one ongoing incident that matches %s, got %d", when, g.cause, len(incidents))
 	}

@@ -99,7 +99,8 @@ func (h *GroupLag) Slow() (out []report.SlowGroup) {
 		}
 	}
 	for o := range h.allLocked {
-		if _, _, slow := o.trend(); slow && !counted[member{o.Group, *o.Owner}] {
+		// A member that consumed all that was waiting is not slow: a burst has raised its lag, as after a stall of the writes.
+		if _, _, slow := o.trend(); slow && !o.busy.IsZero() && !counted[member{o.Group, *o.Owner}] {
 			groups[o.Group] = o.addTo(groups[o.Group], 1)
 		}
 	}

@@ -130,6 +130,7 @@ func TestFallingBehind(t *testing.T) {
 		"after keeping up":          {[]int64{50, 50, 450, 850, 1250}, "[{g 1 1250 10 50 10 [a]  30}]"},
 		"after a hesitation":        {[]int64{50, 50, 2450, 2450, 2850, 3250, 3650}, "[{g 1 3650 10 50 10 [a]  30}]"},
 		"the timing of its commits": {[]int64{10, 20, 30, 40, 50}, "[]"},
+		"a burst after a stall":     {[]int64{10, 20, 30, 400}, "[]"},
 		"catching up again":         {[]int64{50, 450, 850, 1250, 1200}, "[]"},
 	} {
 		var h GroupLag
