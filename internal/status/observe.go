@@ -25,7 +25,10 @@ var awaitedAPIs = slices.Concat(history.TimedAPIs[:], []int16{wire.KeyListOffset
 func (c *Collector) observe(parts *Parts, out *report.Node) {
 	img, now := parts.image(), time.Now()
 	var probes sync.WaitGroup
-	defer probes.Wait()
+	defer func() {
+		probes.Wait()
+		out.Heard = slices.DeleteFunc(out.Heard, c.links.HasJustExited)
+	}()
 	probes.Go(func() {
 		out.Links = c.links.View(img, c.suspects(parts, img))
 		if c.o.Sockets != nil {

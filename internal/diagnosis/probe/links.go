@@ -57,6 +57,7 @@ type linkProbe struct {
 	result            report.Link
 	failing           time.Time // start of the first of the consecutive failed probes
 	finished          time.Time
+	exited            time.Time     // see showsExit
 	fastest           time.Duration // response to a small request
 	roundTrip         time.Duration // of the latest dial that has ended; 0 if it failed
 	lookup            time.Duration // of the latest dial
@@ -188,7 +189,7 @@ func (l *Links) start(targets map[linkKey]peer.Options) (running []linkProbe) {
 			p = &linkProbe{}
 			l.probes[k] = p
 		}
-		if !p.running && now.Sub(p.finished) >= CacheTTL {
+		if !p.running && (now.Sub(p.finished) >= CacheTTL || isBroken(p.conn)) {
 			if now.Sub(p.finished) > failingGapMax {
 				p.failing = time.Time{}
 			}
@@ -223,6 +224,7 @@ func (l *Links) probe(k linkKey, p *linkProbe, o peer.Options, redial bool) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	before := p.result.Contact
 	switch {
 	case err != nil && timedOut.Contact != "":
 		p.result = timedOut
@@ -235,6 +237,9 @@ func (l *Links) probe(k linkKey, p *linkProbe, o peer.Options, redial bool) {
 		p.roundTrip = min(p.roundTrip, took) // a lost packet may have delayed the dial
 		info, _ := peer.ReadTCPInfo(p.tcp)
 		p.result = report.Link{Contact: report.Answers, RTTMs: report.Milliseconds(info.MinRTT), ResponseMs: report.Milliseconds(took)}
+	}
+	if showsExit(before, p.result.Contact) {
+		p.exited = time.Now()
 	}
 	p.noteResult(time.Now())
 	if p.result.Contact == report.Answers && l.probes[k] == p && l.open.Err() == nil {

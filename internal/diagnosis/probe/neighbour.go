@@ -20,17 +20,19 @@ type neighbour struct {
 	conn   *peer.Conn    // guarded by asking
 	tcp    net.Conn      // the socket of conn
 
-	mu       sync.Mutex
-	contact  report.Contact // "" before the first question
-	refused  string         // why it can't be connected to, if contact is Refuses
-	page     string         // bound host:port of its admin API
-	since    time.Time
-	timedOut time.Time // time of the last timeout
-	views    map[model.TopicPartition]Described
-	node     *report.Node // nil if not reported
-	nodeAt   time.Time    // when it was asked
-	denied   bool         // it denied the request for its report
-	reaches  Reach        // the brokers that it cannot reach
+	mu        sync.Mutex
+	contact   report.Contact // "" before the first question
+	refused   string         // why it can't be connected to, if contact is Refuses
+	page      string         // bound host:port of its admin API
+	since     time.Time
+	timedOut  time.Time // time of the last timeout
+	exited    time.Time // see showsExit
+	views     map[model.TopicPartition]Described
+	node      *report.Node // nil if not reported
+	nodeAsked time.Time    // when node was requested
+	nodeAt    time.Time    // when that request ended
+	denied    bool         // it denied the request for its report
+	reaches   Reach        // the brokers that it cannot reach
 
 	roundTrip time.Duration // the shortest since the last dial; it outlasts the connection
 	measuring patience.Call[struct{}]
@@ -176,7 +178,7 @@ func restartTimeout(end *time.Timer, limit time.Duration) bool {
 	return true
 }
 
-// stale drops old results, and returns what must be queried.
+// stale drops old results, and returns what must be queried. The caller holds n.asking.
 func (n *neighbour) stale(q query, now time.Time) (left query, due bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -190,11 +192,11 @@ func (n *neighbour) stale(q query, now time.Time) (left query, due bool) {
 			left.partitions = append(left.partitions, tp)
 		}
 	}
-	left.node, left.reach = q.node && now.Sub(n.nodeAt) >= CacheTTL, q.reach
+	left.node, left.reach = q.node && (now.Sub(n.nodeAt) >= CacheTTL || n.nodeAsked.Before(q.notBefore)), q.reach
 	age := now.Sub(n.since)
 	switch n.contact {
 	case report.Answers:
-		return left, len(left.partitions) > 0 || left.node || left.reach != "" || age >= CacheTTL
+		return left, len(left.partitions) > 0 || left.node || left.reach != "" || age >= CacheTTL || isBroken(n.conn)
 	case report.Silent:
 		return left, age >= redialBackoff || n.backoffEnded
 	default:
@@ -225,6 +227,9 @@ func (n *neighbour) recordTimeout(ctx context.Context) {
 func (n *neighbour) recordContact(c report.Contact, page string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if showsExit(n.contact, c) {
+		n.exited = time.Now()
+	}
 	n.contact, n.since, n.backoffEnded = c, time.Now(), false
 	if page != "" { // keep the last known address of a dead node
 		n.page = page

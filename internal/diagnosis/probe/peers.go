@@ -68,6 +68,7 @@ type query struct {
 	partitions []model.TopicPartition // that it leads
 	found      func(Described)        // is called for each of them that it has described; may be nil
 	node       bool                   // its report.Node report
+	notBefore  time.Time              // a cached report must not be older
 	reach      string                 // request path for its Reach, or ""
 	required   bool                   // opens another connection if the shared one is busy
 	congestion time.Duration          // the least timeout of a probe; see congestionTimeout

@@ -31,6 +31,7 @@ func (n *neighbour) fetchReport(ctx context.Context) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.nodeAsked = asked
 	var rejected *peer.CodeError
 	n.node, n.nodeAt, n.denied = reported, time.Now(), errors.As(err, &rejected) && rejected.Code == peer.CodeClusterAuthorization
 }
@@ -47,9 +48,20 @@ type Response struct {
 func (ps *Peers) Reports(img *metadata.Image) map[model.BrokerID]Response {
 	endpoints := ps.Endpoints(img)
 	var wg sync.WaitGroup
-	for id, at := range endpoints {
-		q := query{node: true, congestion: congestionTimeout(ps.cfg.Sockets.RoundTrip(at.addr, receivingWithin))}
+	ask := func(id model.BrokerID, notBefore time.Time) {
+		at := endpoints[id]
+		q := query{node: true, notBefore: notBefore, congestion: congestionTimeout(ps.cfg.Sockets.RoundTrip(at.addr, receivingWithin))}
 		wg.Go(func() { ps.of(id).ask(ps.open, at, q) })
+	}
+	for id := range endpoints {
+		ask(id, time.Time{})
+	}
+	wg.Wait()
+	exit := ps.latestExit()
+	for id := range endpoints {
+		if ps.of(id).reportPrecedes(exit) { // it may still show that node as running
+			ask(id, exit)
+		}
 	}
 	wg.Wait()
 	out := make(map[model.BrokerID]Response, len(endpoints))
