@@ -10,7 +10,7 @@ import (
 
 // workloads run concurrently.
 var workloads = map[string]func(app){
-	"sparse": sparse, "trailing-marker": trailingMarker, "cron": cron, "sink": sink,
+	"sparse": sparse, "trailing-marker": trailingMarker, "cron": cron, "sink": sink, "plain-sink": plainSink,
 	"checkpoints": checkpoints, "exactly-once": exactlyOnce, "no-commits": noCommits, "bulk-load": bulkLoad,
 	"serverless": serverless, "table": table, "backfill": backfill, "telemetry": telemetry,
 	"deploy": deploy, "replay": replay, "ci": temporaryTopics, "add-partitions": addPartitions,
@@ -47,6 +47,17 @@ func cron(a app) {
 func sink(a app) {
 	a.stream(2)
 	a.poll(a.member(kgo.AutoCommitInterval(10 * time.Minute)))
+}
+
+// plainSink has librdkafka's default client ID and no fetch session, so brokers cannot follow its reads. It commits every five
+// minutes, and when it is redeployed.
+func plainSink(a app) {
+	a.createTopic(2, 3)
+	go a.produce(50, 35*time.Second)
+	a.repeat(10*time.Second, func(int) {
+		cl := a.member(kgo.ClientID("rdkafka"), kgo.DisableFetchSessions(), kgo.AutoCommitInterval(5*time.Minute), kgo.GreedyAutoCommit())
+		a.during(15*time.Minute+50*time.Second, func(a app) { a.poll(cl) })
+	})
 }
 
 // checkpoints reads without joining its group, and keeps a transaction open from one checkpoint to the next.

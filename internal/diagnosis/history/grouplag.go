@@ -32,19 +32,17 @@ type laggingOffset struct {
 	busy time.Time
 	// waits are the seconds for which records waited before each of the last three advances.
 	waits [3]float32
-	// intervals are the seconds of CommitInterval before each of the last two advances.
-	intervals [2]float32
 	// unowned counts the latest surveys at which it had no owner.
 	unowned  int32
 	beganRun bool // at this offset
 }
 
 // rhythm is the usual number of seconds between advances, or 0 if unknown. Some sinks commit the same offset many times
-// between two flushes. A single long wait was a stall, and a short interval may be an extra commit in a rebalance.
+// between two flushes. A single long wait was a stall.
 func (l *laggingOffset) rhythm() float64 {
 	waits := l.waits
 	slices.Sort(waits[:])
-	return max(l.CommitInterval.Seconds(), float64(max(l.intervals[0], l.intervals[1])), float64(waits[1])-SurveyInterval.Seconds())
+	return max(l.CommitInterval.Seconds(), float64(waits[1])-SurveyInterval.Seconds())
 }
 
 type lagSample struct {
@@ -101,9 +99,10 @@ func (h HighWatermarks) Lag(tp model.TopicPartition, committed model.Offset) int
 
 // GroupLag follows the committed offsets that have records waiting. Safe for concurrent use.
 type GroupLag struct {
-	mu      sync.Mutex
-	lagging map[string][]laggingOffset // by group, sorted by partition
-	members map[member]memberLag
+	mu        sync.Mutex
+	lagging   map[string][]laggingOffset // by group, sorted by partition
+	members   map[member]memberLag
+	intervals longIntervals
 }
 
 // Add compares committed offsets with their partitions' high watermarks. The positions of a group must be adjacent, and
@@ -120,6 +119,10 @@ func (h *GroupLag) Add(positions []group.Position, ends HighWatermarks, now time
 			n++
 		}
 		next = appendLagging(next[:0], h.lagging[name], positions[:n], ends, now)
+		interval := h.intervals.add(positions[0])
+		for i := range next {
+			next[i].CommitInterval = interval
+		}
 		if len(next) > 0 {
 			lagging[name] = append(h.lagging[name][:0], next...)
 			h.sumMembersLocked(members, positions[:n], next, now)
@@ -127,6 +130,7 @@ func (h *GroupLag) Add(positions []group.Position, ends HighWatermarks, now time
 		positions = positions[n:]
 	}
 	h.lagging, h.members = lagging, members
+	h.intervals.expire(now)
 }
 
 // betweenRuns is the number of surveys without an owner after which a consumer starts a new run, rather than restarts.
@@ -159,7 +163,6 @@ func appendLagging(out, before []laggingOffset, positions []group.Position, ends
 		}
 		if o.Offset > old.Offset && !old.noticed.IsZero() {
 			l.waits = [3]float32{old.waits[1], old.waits[2], float32(now.Sub(old.noticed).Seconds())}
-			l.intervals = [2]float32{old.intervals[1], float32(old.CommitInterval.Seconds())}
 		}
 		out = append(out, l)
 		if o.Owner != nil && o.Offset > old.Offset && int64(o.Offset-old.Offset)+markerLagMax < old.lag {

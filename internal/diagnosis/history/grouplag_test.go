@@ -81,12 +81,15 @@ func TestAnExtraCommitKeepsTheRhythm(t *testing.T) {
 		want      float64
 	}{
 		"a commit in a rebalance": {[]time.Duration{300, 300, 20}, 300},
-		"an earlier outage":       {[]time.Duration{10, 300, 10, 10, 10}, 10},
+		"an earlier outage":       {[]time.Duration{10, 300, 10, 10, 10, 10, 10}, 10},
 	} {
 		var h GroupLag
 		p, now := group.Position{Group: "g", Owner: &group.Client{ID: "sink"}}, time.Unix(1000, 0)
 		for _, seconds := range c.intervals {
 			p.Offset, p.CommitInterval, now = p.Offset+100, seconds*time.Second, now.Add(seconds*time.Second)
+			p.CommitTime = now.UnixMilli()
+			h.Add([]group.Position{p}, HighWatermarks{p.Partition: p.Offset}, now) // no lag
+			h.Add(nil, nil, now)                                                   // no assignment
 			h.Add([]group.Position{p}, HighWatermarks{p.Partition: p.Offset + 50}, now)
 		}
 		if got := h.lagging["g"][0].rhythm(); got != c.want {
