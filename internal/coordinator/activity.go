@@ -9,11 +9,11 @@ import (
 )
 
 // Positions returns committed offsets with their owners, sorted by group, and counts those that it omits. Beyond limit
-// it omits the last groups, so that each call covers the same ones.
-func (c *Coordinator) Positions(limit int) (out []group.Position, omitted int) {
+// it omits the last groups, so that each call covers the same ones. See group.Core.Positions for stalled.
+func (c *Coordinator) Positions(limit int, stalled map[string]bool) (out []group.Position, omitted int) {
 	var groups [][]group.Position
 	c.eachCore(func(core *group.Core, now time.Time) {
-		core.Positions(now, func(o group.Position) {
+		core.Positions(now, stalled, func(o group.Position) {
 			if len(groups) == 0 || groups[len(groups)-1][0].Group != o.Group {
 				groups = append(groups, nil)
 			}

@@ -37,46 +37,35 @@ func heldBack(c report.ThrottledClient) bool {
 	return c.Share >= blockingThrottleShare || c.DelayMs >= blockingThrottleMs
 }
 
-const (
-	// A client has run freely if it was not held back for freeSeconds, which is several quota windows.
-	freeSeconds = 60
-	// After settledSeconds, running at its quota is what a client normally does.
-	settledSeconds = 30 * 60
-	// timeoutThrottleMs is the default request.timeout.ms.
-	timeoutThrottleMs = 30_000
-)
+// timeoutThrottleMs is the default request.timeout.ms.
+const timeoutThrottleMs = 30_000
 
 // throttleHarms also counts requests that time out, and any client that a node without its history holds back.
 func (q *inquiry) throttleHarms(c report.ThrottledClient) bool {
 	return q.starves(c) || c.DelayMs >= timeoutThrottleMs || c.History == nil && heldBack(c)
 }
 
-// starves distinguishes a quota that has begun to hold a client back from one at which the client is meant to run.
+// starves reports whether a change of its quota has cut a client below the rate at which it was running. The operator has
+// declared the new rate as intended by singling the client out during an overload, or by raising the quota afterwards.
 func (q *inquiry) starves(c report.ThrottledClient) bool {
-	h := c.History
-	if h == nil || !heldBack(c) {
+	throttle, latest := draft{Code: CodeClientThrottled, About: quotaSubject(c)}, Change{}
+	for _, change := range q.Others {
+		if throttle.blames(change) && change.At.After(latest.At) {
+			latest = change
+		}
+	}
+	if c.History == nil || !heldBack(c) || latest.raisesLimit() {
 		return false
 	}
-	throttle := draft{Code: CodeClientThrottled, About: quotaSubject(c)}
-	tightened := slices.ContainsFunc(q.Others, func(change Change) bool {
-		whileRunning := q.At.Sub(change.At).Seconds() < float64(min(h.FreeSeconds+h.HeldSeconds, settledSeconds))
-		return whileRunning && throttle.blames(change) && !change.ValuesUnknown && !change.raisesLimit()
+	heldSince := q.At.Add(-time.Duration(c.History.HeldSeconds) * time.Second)
+	before := heldSince.Sub(latest.At)
+	ranFreely := before >= -suspectLag && before.Seconds() < float64(c.History.FreeSeconds)
+	relieves := latest.User != DefaultEntity && latest.ClientID != DefaultEntity && slices.ContainsFunc(q.Held, func(h HeldCause) bool {
+		return h.Code == CodeOverload && latest.At.Sub(h.Seen) <= time.Minute
 	})
-	return tightened || h.FreeSeconds >= freeSeconds && h.HeldSeconds < settledSeconds || q.staysStarved(throttle.About)
-}
-
-// StarvedClient is a client that ran freely until an open incident began.
-type StarvedClient struct {
-	Quota, User, ClientID string
-	Since                 time.Time
-}
-
-// staysStarved reports whether an incident holds that a quota has recently begun to starve its client. The brokers forget
-// that at a restart.
-func (q *inquiry) staysStarved(about Subject) bool {
-	return slices.ContainsFunc(q.Starved, func(s StarvedClient) bool {
-		same := s.Quota == about.Setting && s.User == about.User && s.ClientID == about.ClientID
-		return same && q.At.Sub(s.Since).Seconds() < settledSeconds
+	begins := q.At.Sub(latest.At) <= suspectClose && ranFreely && !latest.ValuesUnknown && !relieves
+	return begins || slices.ContainsFunc(q.Held, func(h HeldCause) bool {
+		return !h.Ended && h.Quota == c.Quota && h.User == throttle.About.User && h.ClientID == throttle.About.ClientID
 	})
 }
 

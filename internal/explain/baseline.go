@@ -23,9 +23,21 @@ type Baseline struct {
 	OfPeers bool `json:"ofPeers,omitempty"`
 }
 
+// heldBaselines returns the latest baseline of each overloaded broker.
+func (q *inquiry) heldBaselines() (out []Baseline) {
+	for _, h := range q.Held {
+		for _, b := range h.Baselines {
+			if !h.Ended && b.After > 0 && !slices.ContainsFunc(out, func(known Baseline) bool { return known.Broker == b.Broker }) {
+				out = append(out, b)
+			}
+		}
+	}
+	return out
+}
+
 // heldOverloads returns the overloads of open incidents that account for a finding, unless the evidence contradicts them.
 func (q *inquiry) heldOverloads(f *draft) (out []overload) {
-	for _, b := range q.Baselines {
+	for _, b := range q.heldBaselines() {
 		if !q.canFollowOverload(f, b) {
 			continue
 		}

@@ -21,6 +21,10 @@ func (e *Evidence) copiesTo(id model.BrokerID, copied, written int64, causes ...
 		Gained: 60 * (copied - written) << 10, Written: float64(written << 10)})
 }
 
+func (e *Evidence) holdsOverload(baselines ...Baseline) {
+	e.Held = []HeldCause{{Code: CodeOverload, Baselines: baselines}}
+}
+
 func rootCauses(a Answer) string {
 	var causes []string
 	for _, f := range a.Findings {
@@ -71,10 +75,12 @@ func TestOverloadStaysTheCause(t *testing.T) {
 		"only its controller is slow": {func(e *Evidence) {
 			e.Nodes[1].ControllerLatency = &report.ControllerLatency{Requests: 40, CommitMs: 900}
 		}, producer},
-		"the cluster copes": {func(*Evidence) {}, ""},
+		"the incident has ended": {func(e *Evidence) { stopped(e); e.Held[0].Ended = true }, "REPLICAS_BEHIND broker 3"},
+		"the cluster copes":      {func(*Evidence) {}, ""},
 	} {
 		e := observedCluster()
-		e.At, e.Baselines = e.At.Add(10*time.Minute), baselines
+		e.At = e.At.Add(10 * time.Minute)
+		e.holdsOverload(baselines...)
 		carries(e, 900, 900, report.Produced, 622)
 		c.later(e)
 		a := Explain(e, Scope{})
@@ -119,7 +125,7 @@ func TestOverloadWithoutAHistoryIsHeldToo(t *testing.T) {
 		e.carries(1, 900, 900, flow(report.Produced, "t", 900, 60))
 		e.Nodes[1].Load.DelayedAgo = 60
 	}
-	later.Baselines = Explain(first, Scope{}).Findings[0].Baselines
+	later.holdsOverload(Explain(first, Scope{}).Findings[0].Baselines...)
 	if a := Explain(later, Scope{}); !strings.Contains(a.Sentence, "against 307 kB/s on the next busiest broker; topic t") {
 		t.Error(a.Sentence)
 	}

@@ -11,7 +11,7 @@
 // Delays and growing backlogs are harm whether or not a rule explains them (checkLatency, checkBacklogs). The rules only
 // establish which resource is waited for. findCauses then decides among more demand, a setting and less capacity, and
 // nameSuspects lists the changes on that path. Prefer a measurement that feeds these steps to a new rule.
-// An open incident passes its Baselines back in, so that an overload stays the cause while the load lasts.
+// An open incident passes its causes back in (HeldCause), so a rule needs no timer to keep one.
 //
 // # Adding a finding
 //

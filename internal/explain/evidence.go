@@ -42,10 +42,7 @@ type Evidence struct {
 	Unserved map[model.BrokerID]*report.Node
 	// Transactions are those that hold back a last stable offset.
 	Transactions []BlockingTxn
-	// Baselines, Starved and Stalled are what the open incidents hold.
-	Baselines []Baseline
-	Starved   []StarvedClient
-	Stalled   []HeldGroup
+	Held         []HeldCause // the latest first
 	// Denied lists the nodes that denied Asker's request for their report.
 	Denied []model.BrokerID
 	// HideConfigValues is set for a principal without DESCRIBE_CONFIGS.

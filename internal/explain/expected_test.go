@@ -55,44 +55,58 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		free, held, changedAgo int
 		old                    string
 		delayMs                int64
+		overloadAgo            int
 		alerts                 bool
 	}{
-		"a loader at its quota":       {free: 5, held: 600},
-		"set before the loader began": {free: 5, held: 60, changedAgo: 70},
-		"raised for the loader":       {free: 5, held: 600, changedAgo: 70, old: "10"},
-		"lowered for the loader":      {free: 5, held: 6000, changedAgo: 70, old: "1000", alerts: true},
-		"set for a running client":    {free: 20, held: 10, changedAgo: 15, alerts: true},
-		"the client has grown":        {free: 3000, held: 700, alerts: true},
-		"that was long ago":           {free: 3000, held: 2000},
-		"requests time out":           {held: 6000, delayMs: 40_000, alerts: true},
+		"a loader at its quota":        {free: 5, held: 600},
+		"set before the loader began":  {free: 5, held: 60, changedAgo: 70},
+		"raised for the loader":        {free: 5, held: 600, changedAgo: 70, old: "10"},
+		"lowered for the loader":       {free: 5, held: 6000, changedAgo: 70, old: "1000"},
+		"set for a running client":     {free: 20, held: 10, changedAgo: 15, alerts: true},
+		"set to relieve an overload":   {free: 20, held: 10, changedAgo: 15, overloadAgo: 10},
+		"set well after an overload":   {free: 20, held: 10, changedAgo: 15, overloadAgo: 200, alerts: true},
+		"a loader has ramped up":       {free: 3000, held: 700, changedAgo: 2000},
+		"a loader with large requests": {free: 3000, held: 600, delayMs: 12_000},
+		"requests time out":            {held: 6000, delayMs: 40_000, alerts: true},
 	} {
 		e := observedCluster()
 		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", Quota: "producer_byte_rate", Share: 0.9,
 			DelayMs: cmp.Or(c.delayMs, 2000), History: &report.ThrottleHistory{FreeSeconds: c.free, HeldSeconds: c.held}}}
 		e.Others = []Change{{Kind: report.QuotaChanged, Setting: "producer_byte_rate", ClientID: "app", Old: c.old, New: "100",
 			At: (&inquiry{Evidence: e}).secondsAgo(c.changedAgo)}}
+		if c.overloadAgo > 0 {
+			e.Held = []HeldCause{{Code: CodeOverload, Seen: (&inquiry{Evidence: e}).secondsAgo(c.overloadAgo)}}
+		}
 		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) != c.alerts {
 			t.Errorf("%s: %+v", name, a.Findings)
 		}
 	}
 }
 
-func TestIncidentOfAQuotaSurvivesARestartAndThenEnds(t *testing.T) {
+func TestStarvationEndsOnlyByEvidence(t *testing.T) {
+	changedTo := func(limit string) func(*Evidence) {
+		return func(e *Evidence) {
+			e.Others = []Change{{Kind: report.QuotaChanged, Setting: "producer_byte_rate", ClientID: "app", At: e.At,
+				Old: "100", New: limit}}
+		}
+	}
 	for name, c := range map[string]struct {
-		client string
-		open   time.Duration
-		share  float64
+		state  func(*Evidence)
 		alerts bool
 	}{
-		"after a restart":     {"app", 10 * time.Minute, 0.9, true},
-		"it has become usual": {"app", 30 * time.Minute, 0.9, false},
-		"another client":      {"loader", 10 * time.Minute, 0.9, false},
-		"it hardly waits":     {"app", 10 * time.Minute, 0.01, false},
+		"a day later":          {func(*Evidence) {}, true},
+		"after a restart":      {func(e *Evidence) { e.Nodes[1].ThrottledClients[0].History.HeldSeconds = 5 }, true},
+		"the quota is lowered": {changedTo("50"), true},
+		"the quota is raised":  {changedTo("101"), false},
+		"another client":       {func(e *Evidence) { e.Held[0].ClientID = "other" }, false},
+		"it hardly waits":      {func(e *Evidence) { e.Nodes[1].ThrottledClients[0].Share = 0.01 }, false},
+		"its next run":         {func(e *Evidence) { e.Held[0].Ended = true }, false},
 	} {
 		e := observedCluster()
-		e.Starved = []StarvedClient{{Quota: "producer_byte_rate", ClientID: "app", Since: e.At.Add(-c.open)}}
-		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: c.client, ClientID: c.client, Quota: "producer_byte_rate",
-			Share: c.share, DelayMs: 2000, History: &report.ThrottleHistory{HeldSeconds: 5}}}
+		e.Held = []HeldCause{{Code: CodeClientThrottled, Quota: "producer_byte_rate", ClientID: "app"}}
+		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", ClientID: "app", Quota: "producer_byte_rate",
+			Share: 0.9, DelayMs: 2000, History: &report.ThrottleHistory{HeldSeconds: 86_400}}}
+		c.state(e)
 		if a := Explain(e, Scope{}); alerts(a) != c.alerts || a.Findings[0].Starves != c.alerts {
 			t.Errorf("%s: %+v", name, a.Findings)
 		}

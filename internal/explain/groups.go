@@ -3,7 +3,6 @@ package explain
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/health"
@@ -123,16 +122,11 @@ func (q *inquiry) addGroupFinding(f draft, servedBy ...model.BrokerID) {
 	q.add(f, nil)
 }
 
-// HeldGroup is a group whose stall is the cause of an open incident. The stall does not end when its sessions expire.
-type HeldGroup struct {
-	Group string
-	Seen  time.Time // when it was last found stalled
-}
-
-// staysStalled reports whether an incident holds a group's stall, and no commit has contradicted it since.
+// staysStalled reports whether an incident holds a group's stall, and no commit has contradicted it since. It ignores
+// HeldCause.Ended, because a new coordinator can take long to load the group.
 func (q *inquiry) staysStalled(g report.StalledGroup) bool {
-	return slices.ContainsFunc(q.Stalled, func(h HeldGroup) bool {
-		return h.Group == g.Group && q.At.Sub(h.Seen).Seconds() <= max(g.Seconds, g.CommittedAgo)
+	return slices.ContainsFunc(q.Held, func(h HeldCause) bool {
+		return h.Code == CodeGroupStalled && h.Group == g.Group && q.At.Sub(h.Seen).Seconds() <= max(g.Seconds, g.CommittedAgo)
 	})
 }
 
@@ -170,9 +164,10 @@ func checkStalledGroups(q *inquiry) {
 			f.About.Partition, f.began = tp, q.secondsAgo(int(g.Seconds))
 			if crashed {
 				f.Never = true
-				f.Sentence = fmt.Sprintf("Group %s has stopped making progress and lost all its members, and its lag of %s is growing",
-					g.Group, count(int(g.Lag), "record", "records"))
-				f.Advice = "Its consumers may have crashed. Check their logs, and start them before retention deletes the records."
+				f.Sentence = fmt.Sprintf("Group %s has stopped making progress and lost all its members, and %s waiting",
+					g.Group, count(int(g.Lag), "record is", "records are"))
+				f.Advice = "Its consumers may have crashed. Check their logs, and start them before retention deletes the records. " +
+					"If the application was retired, deleting its group ends the incident."
 			} else if g.Client == "" {
 				f.Severity, f.Risk = Note, true
 				f.Sentence = fmt.Sprintf("Group %s has no members, and its lag of %s is growing", g.Group,

@@ -27,7 +27,7 @@ func TestExpectedBehaviourHidesNoFault(t *testing.T) {
 		}
 	}
 	heldOverload := func(e *Evidence) {
-		e.Baselines = []Baseline{{Broker: 1, Resource: OnLink, Since: e.At.Add(-10 * time.Minute), Before: 300 << 10, After: 900 << 10}}
+		e.holdsOverload(Baseline{Broker: 1, Resource: OnLink, Since: e.At.Add(-10 * time.Minute), Before: 300 << 10, After: 900 << 10})
 		e.carries(1, 900, 900, flow(report.Produced, "t", 900, 622))
 	}
 	slowDisk := func(peers int64, peersMs float64) func(*Evidence) {
@@ -63,12 +63,12 @@ func TestExpectedBehaviourHidesNoFault(t *testing.T) {
 		}, "REPLICAS_BEHIND broker 3"},
 		"a controller slows after slow requests": {func(e *Evidence) {
 			heldOverload(e)
-			e.Baselines[0].Resource = OnProcess
+			e.Held[0].Baselines[0].Resource = OnProcess
 			e.Nodes[1].ControllerLatency = &report.ControllerLatency{Requests: 40, CommitMs: 900}
 		}, "CONTROLLER_SLOW controller 1"},
 		"a link slows after slow requests": {func(e *Evidence) {
 			heldOverload(e)
-			e.Baselines[0].Resource = OnProcess
+			e.Held[0].Baselines[0].Resource = OnProcess
 			e.copiesTo(3, 300, 400, replicastate.CauseNetwork)
 		}, "NETWORK network 1-3: capacity link"},
 		"a disk slows after an overload": {func(e *Evidence) { slowDisk(300, 0.1)(e); heldOverload(e); e.carries(3, 300, 300) },
@@ -105,10 +105,11 @@ func TestStallOutlastsTheSessionsOfCrashedConsumers(t *testing.T) {
 		"it had stalled":              {noticed(60, 60), stalled},
 		"its coordinator has moved":   {noticed(10, 600), stalled},
 		"it recovered, and then left": {noticed(20, 25), ""},
-		"its members left":            {func(e *Evidence) { e.Stalled[0].Group = "other" }, ""},
+		"its members left":            {func(e *Evidence) { e.Held[0].Group = "other" }, ""},
 	}.check(t, func(e *Evidence) {
 		e.stallsOn(1)
-		e.Nodes[2].Stalled[0].Client, e.Stalled = "", []HeldGroup{{"g", (&inquiry{Evidence: e}).secondsAgo(50)}}
+		e.Nodes[2].Stalled[0].Client = ""
+		e.Held = []HeldCause{{Code: CodeGroupStalled, Group: "g", Seen: e.At.Add(-50 * time.Second)}}
 	})
 }
 

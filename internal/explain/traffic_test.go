@@ -106,11 +106,11 @@ func TestHeldOverloadYieldsToTheNextFault(t *testing.T) {
 			e.moves(400, 100, 2, 3)
 		}, "NETWORK network 1-3: capacity link"},
 		"a link slows after an overloaded disk": {func(e *Evidence) {
-			e.Baselines[0].Resource = OnDisk
+			e.Held[0].Baselines[0].Resource = OnDisk
 			e.copiesTo(3, 300, 400, replicastate.CauseNetwork)
 		}, "NETWORK network 1-3: capacity link"},
 	}.check(t, func(e *Evidence) {
-		e.Baselines = []Baseline{{Broker: 1, Resource: OnLink, Since: e.At.Add(-10 * time.Minute), Before: 300 << 10, After: 900 << 10}}
+		e.holdsOverload(Baseline{Broker: 1, Resource: OnLink, Since: e.At.Add(-10 * time.Minute), Before: 300 << 10, After: 900 << 10})
 		e.carries(1, 900, 900, flow(report.Produced, "t", 900, 622))
 	})
 }

@@ -90,6 +90,7 @@ type Position struct {
 	CommitTime     int64         // of the group's last commit, in Unix milliseconds
 	Assigned       int           // partitions of the topic that have an owner, with or without an offset
 	SelfAssigned   bool          // the group has no members, and yet keeps committing
+	KnownStalled   bool          // the group is among those passed to Positions
 }
 
 // abandonedAfter is how long after its last commit a group without members is still of interest.
@@ -99,10 +100,14 @@ const abandonedAfter = time.Hour
 const committingWithin = 15 * time.Second
 
 // Positions reports the committed offsets of assigned partitions, and all those of a
-// group that recently lost its last member.
-func (c *Core) Positions(now time.Time, report func(Position)) {
+// group that recently lost its last member. The offsets of a group that is known to be stalled do not age.
+func (c *Core) Positions(now time.Time, stalled map[string]bool, report func(Position)) {
 	for _, id := range c.names() {
 		g := c.groups[id]
+		asOf := now
+		if stalled[id] {
+			asOf = time.UnixMilli(g.commitTime)
+		}
 		var owners map[model.TopicIDPartition]*Client
 		var assigned map[model.TopicID]int
 		for _, tp := range partitions(g.offsets) {
@@ -118,10 +123,10 @@ func (c *Core) Positions(now time.Time, report func(Position)) {
 					assigned[owned.TopicID]++
 				}
 			}
-			p.Assigned = assigned[t.ID]
+			p.Assigned, p.KnownStalled = assigned[t.ID], stalled[id]
 			p.SelfAssigned = g.size() == 0 && now.Sub(time.UnixMilli(g.commitTime)) < committingWithin
 			p.Owner = owners[model.TopicIDPartition{TopicID: t.ID, Partition: tp.Partition}]
-			if p.Owner != nil || g.size() == 0 && now.Sub(time.UnixMilli(o.CommitTime)) < abandonedAfter {
+			if p.Owner != nil || g.size() == 0 && asOf.Sub(time.UnixMilli(o.CommitTime)) < abandonedAfter {
 				report(p)
 			}
 		}

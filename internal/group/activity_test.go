@@ -28,8 +28,9 @@ func TestRebalancesNameTheirMember(t *testing.T) {
 
 func TestPositionsHaveOwnersAndCommitInterval(t *testing.T) {
 	h := revoking(t)
+	stalled := map[string]bool{}
 	positions := func() (out []string) {
-		h.core.Positions(h.now, func(p Position) {
+		h.core.Positions(h.now, stalled, func(p Position) {
 			out = append(out, fmt.Sprint(p.Partition, " ", p.CommitInterval, " ", p.Owner != nil))
 		})
 		return out
@@ -43,4 +44,6 @@ func TestPositionsHaveOwnersAndCommitInterval(t *testing.T) {
 	h.want(positions(), "[a-0 6s false a-3 6s false]")
 	h.wait(abandonedAfter)
 	h.want(positions(), "[]")
+	stalled[h.core.names()[0]] = true
+	h.want(positions(), "[a-0 6s false a-3 6s false]")
 }

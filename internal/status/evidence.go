@@ -37,9 +37,7 @@ func (c *Collector) evidenceFrom(peers *probe.Peers) *explain.Evidence {
 	e.Away, e.Lacking = c.tracker.times(e.Image)
 	e.Watched = c.tracker.began()
 	e.Changes, e.Others = c.settingChanges(), c.changes.list()
-	c.incidents.update(func(s *watchState) {
-		e.Baselines, e.Starved, e.Stalled = s.history.Baselines(e.At), s.history.Starved(e.At), s.history.Stalled(e.At)
-	})
+	e.Held = c.incidents.held(e.At)
 	own := make(chan *report.Node, 1)
 	go func() { own <- c.Node() }()
 	for id, r := range peers.Reports(e.Image) {

@@ -76,6 +76,22 @@ func (in *incidents) snapshot() (h incident.History) {
 	return h
 }
 
+func (in *incidents) held(now time.Time) (causes []explain.HeldCause) {
+	in.update(func(s *watchState) { causes = s.history.Held(now) })
+	return causes
+}
+
+// stalledGroups returns the groups whose stall an incident holds.
+func (in *incidents) stalledGroups(now time.Time) map[string]bool {
+	groups := map[string]bool{}
+	for _, h := range in.held(now) {
+		if h.Code == explain.CodeGroupStalled {
+			groups[h.Group] = true
+		}
+	}
+	return groups
+}
+
 // closeIdle frees the connections of a former observer. The present one keeps them, because it needs them at each evaluation.
 func (in *incidents) closeIdle(self model.BrokerID, now time.Time) {
 	observes := false

@@ -109,7 +109,7 @@ func (c *Collector) surveyGroups(parts *Parts, due, now time.Time) time.Time {
 	if all {
 		groups, _ = parts.Broker.Groups.Summaries()
 	}
-	positions, omitted := parts.Broker.Groups.Positions(positionsMax)
+	positions, omitted := parts.Broker.Groups.Positions(positionsMax, c.incidents.stalledGroups(now))
 	c.uncheckedOffsets.Store(int64(omitted))
 	tps := slices.Grow(committedPartitions(groups), len(positions))
 	entries := len(groups)

@@ -17,6 +17,8 @@ type fault struct {
 	layout  virtual.Layout
 	prepare func(*stage) // before the clients start; may be nil
 	begin   func(*stage)
+	// end, if set, must end the incident, which must first have lasted for another hour.
+	end func(*stage)
 	// cause is a regular expression for the start of the right finding, in the form of describe.
 	cause string
 	// restartsVictim means that begin includes a restart, which is an incident of its own.
@@ -58,9 +60,9 @@ var faults = []fault{
 	{name: "rebalance-loop", layout: three, cause: "GROUP_REBALANCING group orders.* member orders-2", begin: leaveAndRejoin},
 	{name: "crashed-consumers", layout: three, cause: "GROUP_STALLED group orders",
 		prepare: func(s *stage) { s.staticMembers = true }, // which send no LeaveGroup, as after a crash
-		begin:   func(s *stage) { s.stopConsumers() }},
+		begin:   func(s *stage) { s.stopConsumers() }, end: func(s *stage) { go s.consume() }},
 	{name: "abandoned-transaction", layout: three, cause: "TRANSACTION_OPEN client importer", begin: abandonTransaction},
-	{name: "low-quota", layout: three, cause: "CLIENT_THROTTLED client checkout", begin: lowerQuota},
+	{name: "low-quota", layout: three, cause: "CLIENT_THROTTLED client checkout", begin: setQuota(1024), end: setQuota(1 << 20)},
 	{name: "oversized-records", layout: three, cause: "CLIENT_REJECTED client checkout.* MESSAGE_TOO_LARGE",
 		prepare: func(s *stage) { s.batchBytes = 4 << 20 }, begin: behave(workload{oversized: true})},
 	{name: "lost-quorum", layout: virtual.Layout{Nodes: 6, Dedicated: true}, cause: "NO_CONTROLLER controller 2,3", restartFirst: true,
@@ -117,10 +119,12 @@ func abandonTransaction(s *stage) {
 	s.send(cl, records(0, 30))
 }
 
-func lowerQuota(s *stage) {
-	results, err := s.admin.AlterClientQuotas(s.ctx, []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("checkout")}},
-		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1024}}}})
-	s.Must(err)
-	s.Must(results[0].Err)
+func setQuota(bytesPerSecond float64) func(*stage) {
+	return func(s *stage) {
+		results, err := s.admin.AlterClientQuotas(s.ctx, []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("checkout")}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: bytesPerSecond}}}})
+		s.Must(err)
+		s.Must(results[0].Err)
+	}
 }

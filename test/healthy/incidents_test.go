@@ -20,7 +20,7 @@ import (
 func TestIncidents(t *testing.T) {
 	level.Long(t)
 	for _, f := range faults {
-		t.Run(f.name, func(t *testing.T) { virtual.Run(t, virtual.Options{Rebuild: true}, f.run) })
+		t.Run(f.name, func(t *testing.T) { virtual.Run(t, virtual.Options{Rebuild: true, Limit: 2 * time.Hour}, f.run) })
 	}
 }
 
@@ -63,6 +63,18 @@ func (f fault) run(t *testing.T) {
 	n.Start()
 	c.Pass(time.Minute)
 	g.grade(fmt.Sprint("after the restart of ", n))
+	if f.end == nil {
+		return
+	}
+
+	c.Pass(time.Hour)
+	g.grade("an hour later")
+	f.end(s)
+	c.Pass(8 * time.Minute)
+	answer, incidents := g.query("after the end")
+	if !answer.Healthy || slices.ContainsFunc(incidents, func(in incident.Incident) bool { return in.End == nil }) {
+		t.Error("the incident has not ended")
+	}
 }
 
 func (a app) activeController() *virtual.Node {

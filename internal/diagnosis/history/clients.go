@@ -49,7 +49,7 @@ type heldPeriod struct {
 }
 
 const (
-	// activeGap ends a client's activity. Throttling is remembered for a Span, so that regular bursts are one period.
+	// activeGap ends a client's activity, or the period in which it is held back.
 	activeGap = time.Minute
 	// emptyFetchBytes is what the responses without records may add up to in a Step.
 	emptyFetchBytes = 8 << 10
@@ -65,7 +65,7 @@ func (h *Clients) Add(flows map[report.Flow]float64, throttled []report.Throttle
 		h.active, h.held = map[report.Flow]presence{}, map[quotaOwner]heldPeriod{}
 	}
 	maps.DeleteFunc(h.active, func(_ report.Flow, a presence) bool { return now.Sub(a.last) > activeGap })
-	maps.DeleteFunc(h.held, func(_ quotaOwner, p heldPeriod) bool { return now.Sub(p.last) > Span })
+	maps.DeleteFunc(h.held, func(_ quotaOwner, p heldPeriod) bool { return now.Sub(p.last) > activeGap })
 	for flow, bytes := range flows {
 		if a, known := h.active[flow]; known || len(h.active) < clientsMax {
 			h.active[flow] = a.next(flow.Kind != report.Consumed || bytes > emptyFetchBytes, now)

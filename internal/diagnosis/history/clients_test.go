@@ -18,7 +18,8 @@ func TestHistoryOfAThrottledClient(t *testing.T) {
 	}{
 		"a loader":              {100, func(s int) bool { return s >= 105 }, "{495 5}"},
 		"it grows into a quota": {0, func(s int) bool { return s >= 500 }, "{100 500}"},
-		"regular bursts":        {0, func(s int) bool { return s%300 == 0 }, "{600 0}"},
+		"frequent bursts":       {0, func(s int) bool { return s%50 == 0 }, "{600 0}"},
+		"an earlier burst":      {0, func(s int) bool { return s == 0 || s >= 500 }, "{100 500}"},
 	} {
 		var h Clients
 		for second := 0; second <= 600; second += 5 {

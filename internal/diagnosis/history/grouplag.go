@@ -190,7 +190,7 @@ func (h *GroupLag) allLocked(yield func(*laggingOffset) bool) {
 
 // mayBeStalled excludes a constant lag that needs no consumer.
 func (l *laggingOffset) mayBeStalled() bool {
-	return l.lag > l.firstLag || l.Owner != nil && l.lag > markerLagMax
+	return l.lag > l.firstLag || (l.Owner != nil || l.KnownStalled) && l.lag > markerLagMax
 }
 
 // urgency ranks an offset by how many of its usual intervals it has waited, so that groups that commit rarely or have
@@ -198,7 +198,7 @@ func (l *laggingOffset) mayBeStalled() bool {
 func (l *laggingOffset) urgency(now time.Time) float64 {
 	const unknownRhythm = 300
 	waited := now.Sub(l.waiting()).Seconds()
-	if l.Owner == nil {
+	if l.Owner == nil && !l.KnownStalled {
 		return waited / (waited + unknownRhythm) // below 1
 	}
 	return waited / max(cmp.Or(l.rhythm(), unknownRhythm), SurveyInterval.Seconds())

@@ -160,3 +160,19 @@ func TestMemberThatTakesPartitionsInTurnFallsBehindSteadily(t *testing.T) {
 		}
 	}
 }
+
+// A new coordinator sees no growth if the producers have stopped too.
+func TestKnownStallLastsWhileRecordsAreUnread(t *testing.T) {
+	for _, c := range []struct {
+		known bool
+		lag   model.Offset
+		want  int
+	}{{true, 900, 1}, {true, 0, 0}, {false, 900, 0}} {
+		var h GroupLag
+		now := time.Unix(1000, 0)
+		h.Add([]group.Position{{Group: "g", KnownStalled: c.known}}, HighWatermarks{{}: c.lag}, now)
+		if got := h.Stalled(func(string, model.TopicPartition) model.Offset { return 0 }, now); len(got) != c.want {
+			t.Errorf("%+v: %+v", c, got)
+		}
+	}
+}

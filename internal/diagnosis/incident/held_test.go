@@ -11,10 +11,10 @@ func TestIncidentHoldsAStarvedClientUntilItEnds(t *testing.T) {
 		play(&h, 1, fmt.Sprint(at, ": CLIENT_THROTTLED client:app starves, CLIENT_THROTTLED client:loader"))
 	}
 	h, _, _ = Decode(h.EncodeArchive(), h.EncodeCurrent())
-	if got := h.Starved(second(7300)); len(got) != 1 || got[0].ClientID != "app" || !got[0].Since.Equal(epoch) {
+	if got := h.Held(second(7300)); len(got) != 2 || got[0].ClientID != "app" || got[0].Ended || got[1].ClientID != "" {
 		t.Errorf("after a restart: %+v", got)
 	}
-	if play(&h, 1, "7230:"); len(h.Starved(second(7300))) > 0 {
+	if play(&h, 1, "7230:"); !h.Held(second(7300))[0].Ended {
 		t.Error("the client is held after the end")
 	}
 }
@@ -44,10 +44,10 @@ func TestIncidentHoldsAStalledGroup(t *testing.T) {
 	var h History
 	now := play(&h, 1, "10: GROUP_STALLED group:a, GROUP_STALLED group:b of=OVERLOAD, GROUP_STALLED group:c note risk")
 	play(&h, 1, "12:") // the coordinator has moved
-	if got := h.Stalled(second(140)); len(got) != 1 || got[0].Group != "a" || !got[0].Seen.Equal(now) {
+	if got := h.Held(second(140)); len(got) != 1 || got[0].Group != "a" || !got[0].Seen.Equal(now) {
 		t.Error(got)
 	}
-	if got := h.Stalled(second(400)); len(got) > 0 {
+	if got := h.Held(second(400)); len(got) > 0 {
 		t.Errorf("after the incident was closed: %v", got)
 	}
 }

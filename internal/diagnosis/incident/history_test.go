@@ -393,11 +393,11 @@ func TestIncidentHoldsItsBaselineUntilItEnds(t *testing.T) {
 	var h History
 	play(&h, 1, "0:", "10: OVERLOAD topic:t before=100")
 	h, _, _ = Decode(h.EncodeArchive(), h.EncodeCurrent())
-	if got := h.Baselines(second(100)); len(got) != 1 || got[0].Before != 100 {
+	if got := h.Held(second(100)); len(got) != 1 || got[0].Ended || got[0].Baselines[0].Before != 100 {
 		t.Errorf("after a restart: %+v", got)
 	}
 	play(&h, 1, "100: OVERLOAD topic:t before=100", "110:")
-	if len(h.Baselines(second(120))) != 1 || len(h.Baselines(second(200))) != 0 {
+	if h.Held(second(120))[0].Ended || !h.Held(second(200))[0].Ended {
 		t.Error("want the baseline only shortly after the end")
 	}
 }
