@@ -73,6 +73,10 @@ func (q *inquiry) starves(c report.ThrottledClient) bool {
 // connection. Errors have no principal, so a user's quota accounts for those of any client ID.
 func followsThrottling(e *report.Errors, c report.ThrottledClient) bool {
 	timesOut := c.Quota != "consumer_byte_rate" && c.DelayMs >= blockingThrottleMs
+	// Its queued requests can also outlast a leader or its own epoch. These errors have other causes too, so the ID must match.
+	if e.Request == "Produce" && (e.Error == "NOT_LEADER_OR_FOLLOWER" || e.Error == "INVALID_PRODUCER_EPOCH") {
+		return timesOut && c.ClientID != "" && c.ClientID == e.ClientID
+	}
 	return e.Error == "OUT_OF_ORDER_SEQUENCE_NUMBER" && timesOut && (c.ClientID == "" || c.ClientID == e.ClientID)
 }
 

@@ -118,9 +118,11 @@ func TestRetriesOfAStarvedProducerBelongToItsQuota(t *testing.T) {
 		client   string
 		delayMs  int64
 		findings int
-	}{{"app", 26_000, 1}, {"app", 200, 2}, {"other", 26_000, 2}} {
+	}{{"app", 26_000, 1}, {"app", 200, 4}, {"other", 26_000, 4}} {
 		e := observedCluster()
-		e.fails(1, "Produce", "OUT_OF_ORDER_SEQUENCE_NUMBER", "t", 6)
+		for _, name := range []string{"OUT_OF_ORDER_SEQUENCE_NUMBER", "NOT_LEADER_OR_FOLLOWER", "INVALID_PRODUCER_EPOCH"} {
+			e.fails(1, "Produce", name, "t", 6)
+		}
 		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: c.client, ClientID: c.client, DelayMs: c.delayMs}}
 		if a := Explain(e, Scope{}); len(a.Findings) != c.findings || !alerts(a) {
 			t.Errorf("%+v: %s", c, lines(a.Findings))
