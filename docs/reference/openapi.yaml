@@ -3267,6 +3267,8 @@ components:
           type: integer
         heldSeconds:
           type: integer
+        usualSeconds:
+          type: integer
       type: object
     explain.ThrottledClient:
       properties:

@@ -45,8 +45,22 @@ func (q *inquiry) throttleHarms(c report.ThrottledClient) bool {
 	return q.starves(c) || c.DelayMs >= timeoutThrottleMs || c.History == nil && heldBack(c)
 }
 
-// starves reports whether a change of its quota has cut a client below the rate at which it was running. The operator has
-// declared the new rate as intended by singling the client out during an overload, or by raising the quota afterwards.
+const (
+	// A loader reaches its quota within rampUpSeconds.
+	rampUpSeconds = 10 * 60
+	// A burst stays at the quota for less than burstSeconds.
+	burstSeconds = 2 * 60
+)
+
+// hasJustOutgrown reports whether a client that used to run freely has now been at its quota for unusually long. It is true
+// only at that onset, so that an incident stays ended once the operator has confirmed the rate.
+func hasJustOutgrown(h *report.ThrottleHistory) bool {
+	overdue := h.HeldSeconds - max(burstSeconds, 3*h.UsualSeconds)
+	return h.FreeSeconds >= rampUpSeconds && overdue >= 0 && overdue < burstSeconds
+}
+
+// starves reports whether a client has outgrown its quota, or a change has cut it below the rate at which it was running. The
+// operator has declared the rate as intended by singling the client out during an overload, or by raising the quota afterwards.
 func (q *inquiry) starves(c report.ThrottledClient) bool {
 	throttle, latest := draft{Code: CodeClientThrottled, About: quotaSubject(c)}, Change{}
 	for _, change := range q.Others {
@@ -64,7 +78,8 @@ func (q *inquiry) starves(c report.ThrottledClient) bool {
 		return h.Code == CodeOverload && latest.At.Sub(h.Seen) <= time.Minute
 	})
 	begins := q.At.Sub(latest.At) <= suspectClose && ranFreely && !latest.ValuesUnknown && !relieves
-	return begins || slices.ContainsFunc(q.Held, func(h HeldCause) bool {
+	outgrown := before > suspectClose && hasJustOutgrown(c.History)
+	return begins || outgrown || slices.ContainsFunc(q.Held, func(h HeldCause) bool {
 		return !h.Ended && h.Quota == c.Quota && h.User == throttle.About.User && h.ClientID == throttle.About.ClientID
 	})
 }

@@ -55,7 +55,7 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		free, held, changedAgo int
 		old                    string
 		delayMs                int64
-		overloadAgo            int
+		overloadAgo, usual     int
 		alerts                 bool
 	}{
 		"a loader at its quota":        {free: 5, held: 600},
@@ -65,13 +65,21 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		"set for a running client":     {free: 20, held: 10, changedAgo: 15, alerts: true},
 		"set to relieve an overload":   {free: 20, held: 10, changedAgo: 15, overloadAgo: 10},
 		"set well after an overload":   {free: 20, held: 10, changedAgo: 15, overloadAgo: 200, alerts: true},
-		"a loader has ramped up":       {free: 3000, held: 700, changedAgo: 2000},
+		"a loader has ramped up":       {free: 300, held: 130, changedAgo: 2000},
+		"the client has grown":         {free: 3000, held: 130, changedAgo: 9000, alerts: true},
+		"lowered before its peak":      {free: 3000, held: 130, changedAgo: 2000, old: "1000", alerts: true},
+		"a burst":                      {free: 3000, held: 60, changedAgo: 9000},
+		"its usual peak":               {free: 3000, held: 130, usual: 300, changedAgo: 9000},
+		"an unusual peak":              {free: 3000, held: 910, usual: 300, changedAgo: 9000, alerts: true},
+		"its incident has been ended":  {free: 3000, held: 700, changedAgo: 9000},
+		"an overload stays relieved":   {free: 3000, held: 130, changedAgo: 135, overloadAgo: 130},
 		"a loader with large requests": {free: 3000, held: 600, delayMs: 12_000},
 		"requests time out":            {held: 6000, delayMs: 40_000, alerts: true},
 	} {
 		e := observedCluster()
 		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", Quota: "producer_byte_rate", Share: 0.9,
-			DelayMs: cmp.Or(c.delayMs, 2000), History: &report.ThrottleHistory{FreeSeconds: c.free, HeldSeconds: c.held}}}
+			DelayMs: cmp.Or(c.delayMs, 2000),
+			History: &report.ThrottleHistory{FreeSeconds: c.free, HeldSeconds: c.held, UsualSeconds: c.usual}}}
 		e.Others = []Change{{Kind: report.QuotaChanged, Setting: "producer_byte_rate", ClientID: "app", Old: c.old, New: "100",
 			At: (&inquiry{Evidence: e}).secondsAgo(c.changedAgo)}}
 		if c.overloadAgo > 0 {

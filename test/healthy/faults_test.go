@@ -63,6 +63,8 @@ var faults = []fault{
 		begin:   func(s *stage) { s.stopConsumers() }, end: func(s *stage) { go s.consume() }},
 	{name: "abandoned-transaction", layout: three, cause: "TRANSACTION_OPEN client importer", begin: abandonTransaction},
 	{name: "low-quota", layout: three, cause: "CLIENT_THROTTLED client checkout", begin: setQuota(1024), end: setQuota(1 << 20)},
+	{name: "outgrown-quota", layout: three, cause: "CLIENT_THROTTLED client checkout",
+		prepare: setQuota(6000), begin: outgrowQuota, end: setQuota(6001)},
 	{name: "oversized-records", layout: three, cause: "CLIENT_REJECTED client checkout.* MESSAGE_TOO_LARGE",
 		prepare: func(s *stage) { s.batchBytes = 4 << 20 }, begin: behave(workload{oversized: true})},
 	{name: "lost-quorum", layout: virtual.Layout{Nodes: 6, Dedicated: true}, cause: "NO_CONTROLLER controller 2,3", restartFirst: true,
@@ -117,6 +119,13 @@ func abandonTransaction(s *stage) {
 	defer cl.Close()
 	s.check(cl.BeginTransaction())
 	s.send(cl, records(0, 30))
+}
+
+// outgrowQuota triples the traffic of an established client, for longer than a burst.
+func outgrowQuota(s *stage) {
+	s.Pass(8 * time.Minute)
+	s.workload.Store(&workload{recordBytes: 900})
+	s.Pass(2 * time.Minute)
 }
 
 func setQuota(bytesPerSecond float64) func(*stage) {

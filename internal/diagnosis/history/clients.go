@@ -45,12 +45,15 @@ func ownerOf(c report.ThrottledClient) quotaOwner {
 
 type heldPeriod struct {
 	activity
-	free time.Duration
+	free  time.Duration
+	usual time.Duration // the longest earlier period
 }
 
 const (
 	// activeGap ends a client's activity, or the period in which it is held back.
 	activeGap = time.Minute
+	// heldMemory lets a daily job be compared with its previous run.
+	heldMemory = 26 * time.Hour
 	// emptyFetchBytes is what the responses without records may add up to in a Step.
 	emptyFetchBytes = 8 << 10
 	// clientsMax bounds each map.
@@ -65,7 +68,11 @@ func (h *Clients) Add(flows map[report.Flow]float64, throttled []report.Throttle
 		h.active, h.held = map[report.Flow]presence{}, map[quotaOwner]heldPeriod{}
 	}
 	maps.DeleteFunc(h.active, func(_ report.Flow, a presence) bool { return now.Sub(a.last) > activeGap })
-	maps.DeleteFunc(h.held, func(_ quotaOwner, p heldPeriod) bool { return now.Sub(p.last) > activeGap })
+	memory := heldMemory
+	if len(h.held) == clientsMax { // as with random client IDs
+		memory = activeGap
+	}
+	maps.DeleteFunc(h.held, func(_ quotaOwner, p heldPeriod) bool { return now.Sub(p.last) > memory })
 	for flow, bytes := range flows {
 		if a, known := h.active[flow]; known || len(h.active) < clientsMax {
 			h.active[flow] = a.next(flow.Kind != report.Consumed || bytes > emptyFetchBytes, now)
@@ -77,7 +84,8 @@ func (h *Clients) Add(flows map[report.Flow]float64, throttled []report.Throttle
 		if c.Share < report.BlockingShare || !known && len(h.held) == clientsMax {
 			continue
 		}
-		if !known {
+		if now.Sub(p.last) > activeGap {
+			p.usual = max(p.usual, p.last.Sub(p.since))
 			p.since, p.free = now, h.activeForLocked(owner, now)
 		}
 		p.last = now
@@ -105,7 +113,11 @@ func (h *Clients) Throttling(c report.ThrottledClient, now time.Time) *report.Th
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.held[ownerOf(c)]
-	return &report.ThrottleHistory{HeldSeconds: int(now.Sub(cmp.Or(p.since, now)).Seconds()), FreeSeconds: int(p.free.Seconds())}
+	if now.Sub(p.last) > activeGap {
+		return &report.ThrottleHistory{}
+	}
+	return &report.ThrottleHistory{HeldSeconds: int(now.Sub(p.since).Seconds()), FreeSeconds: int(p.free.Seconds()),
+		UsualSeconds: int(p.usual.Seconds())}
 }
 
 // Fetchers returns report.Observations.Fetchers.

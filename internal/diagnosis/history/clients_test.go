@@ -16,10 +16,11 @@ func TestHistoryOfAThrottledClient(t *testing.T) {
 		held   func(second int) bool
 		want   string
 	}{
-		"a loader":              {100, func(s int) bool { return s >= 105 }, "{495 5}"},
-		"it grows into a quota": {0, func(s int) bool { return s >= 500 }, "{100 500}"},
-		"frequent bursts":       {0, func(s int) bool { return s%50 == 0 }, "{600 0}"},
-		"an earlier burst":      {0, func(s int) bool { return s == 0 || s >= 500 }, "{100 500}"},
+		"a loader":              {100, func(s int) bool { return s >= 105 }, "{495 5 0}"},
+		"it grows into a quota": {0, func(s int) bool { return s >= 500 }, "{100 500 0}"},
+		"frequent bursts":       {0, func(s int) bool { return s%50 == 0 }, "{600 0 0}"},
+		"an earlier burst":      {0, func(s int) bool { return s <= 90 || s >= 500 }, "{100 500 90}"},
+		"it has ended":          {0, func(s int) bool { return s <= 90 }, "{0 0 0}"},
 	} {
 		var h Clients
 		for second := 0; second <= 600; second += 5 {

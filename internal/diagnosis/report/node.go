@@ -169,6 +169,8 @@ type ThrottleHistory struct {
 	// HeldSeconds is the time since the quota first held the client back, and FreeSeconds how long it had run until then.
 	HeldSeconds int `json:"heldSeconds"`
 	FreeSeconds int `json:"freeSeconds"`
+	// UsualSeconds is the longest of its earlier periods at the quota.
+	UsualSeconds int `json:"usualSeconds,omitempty"`
 }
 
 // Leaderless is a replica of an offline partition.
