@@ -60,20 +60,30 @@ func (q *inquiry) chargeRebuilds() rebuildLoad {
 			rebuilding[s.replica] = true
 		}
 	}
+	covered := q.reportedShareOfLag()
 	for id := range rebuilding {
 		if crawls := !q.hasJustStarted(id) && q.copiesSlowerThan(id, rebuildRateMin, trendMin); crawls {
 			delete(rebuilding, id)
-		} else if q.progressTo(id).loads(q.trafficOf(id).Received) {
+		} else if q.progressTo(id).loads(covered * float64(q.trafficOf(id).Received)) {
 			load.into[id] = id
 		}
 	}
 	for _, c := range q.Copying() {
 		sent := progress{bytes: c.BytesLeft, rate: c.BytesPerSecond, ingest: c.ProducersBytesPerSecond, never: c.Never}
-		if rebuilding[c.To] && sent.loads(q.trafficOf(c.Leader).Sent) {
+		if rebuilding[c.To] && sent.loads(covered*float64(q.trafficOf(c.Leader).Sent)) {
 			load.outOf[c.Leader] = c.To
 		}
 	}
 	return load
+}
+
+// reportedShareOfLag is the share of the lagging partitions that fit into the reports. The rates of copies cover only those.
+func (q *inquiry) reportedShareOfLag() float64 {
+	listed, omitted := 0, 0
+	for _, n := range q.Nodes {
+		listed, omitted = listed+len(n.Behind), omitted+n.BehindMore
+	}
+	return 1 - float64(omitted)/float64(max(1, listed+omitted))
 }
 
 // rebuildBehind returns the broker whose rebuild loads a link that the finding waits for, or NoBroker.
@@ -109,8 +119,8 @@ func (q *inquiry) trafficOf(id model.BrokerID) health.Traffic {
 
 // loads reports whether a backlog is a substantial part of the traffic in one direction, or has only begun to flow. What
 // producers write meanwhile is their traffic.
-func (p progress) loads(bytesPerSecond int64) bool {
-	return !p.never && p.bytes >= rebuildBytesMin && (p.rate == 0 || p.rate-p.ingest >= rebuildShareMin*float64(bytesPerSecond))
+func (p progress) loads(bytesPerSecond float64) bool {
+	return !p.never && p.bytes >= rebuildBytesMin && (p.rate == 0 || p.rate-p.ingest >= rebuildShareMin*bytesPerSecond)
 }
 
 // isByClients reports whether producers or consumers contribute more to an overload than a copy does.

@@ -178,6 +178,7 @@ type Collector struct {
 	freeSpace         history.FreeSpace
 	traffic           history.Traffic
 	load              history.Load
+	loadImage         atomic.Pointer[metadata.Image] // at the end of the latest Step of load
 	backlogs          history.Backlogs
 	unconsumed        history.Backlogs // of another survey
 	groupLag          history.GroupLag

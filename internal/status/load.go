@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -29,6 +30,7 @@ func (c *Collector) recordLoad(img *metadata.Image, replicas []history.Replica, 
 	for client := range s.Clients {
 		s.Clients[client] /= ended.Sub(began).Seconds()
 	}
+	before := cmp.Or(c.loadImage.Swap(img), img)
 	for _, r := range replicas {
 		_, p, ok := img.Partition(r.TP)
 		if !ok {
@@ -42,7 +44,9 @@ func (c *Collector) recordLoad(img *metadata.Image, replicas []history.Replica, 
 			}
 		}
 		copied := max(0, r.Served-r.BytesIn*float64(followers))
-		if !slices.Contains(p.ISR, c.o.Node) {
+		// A small replica copies its backlog and joins the ISR within one Step.
+		_, was, existed := before.Partition(r.TP)
+		if !slices.Contains(p.ISR, c.o.Node) || existed && !slices.Contains(was.ISR, c.o.Node) {
 			copied = r.Replicated
 		}
 		s.Topics[report.Flow{Kind: report.Produced, Topic: r.TP.Topic}] += r.BytesIn + r.Served + r.Replicated - copied
