@@ -68,11 +68,14 @@ func (q *inquiry) starves(c report.ThrottledClient) bool {
 			latest = change
 		}
 	}
-	if c.History == nil || !heldBack(c) || latest.raisesLimit() {
+	if c.History == nil || !heldBack(c) {
 		return false
 	}
 	heldSince := q.At.Add(-time.Duration(c.History.HeldSeconds) * time.Second)
 	before := heldSince.Sub(latest.At)
+	if latest.raisesLimit() && before.Seconds() < rampUpSeconds {
+		return false
+	}
 	ranFreely := before >= -suspectLag && before.Seconds() < float64(c.History.FreeSeconds)
 	relieves := latest.User != DefaultEntity && latest.ClientID != DefaultEntity && slices.ContainsFunc(q.Held, func(h HeldCause) bool {
 		return h.Code == CodeOverload && latest.At.Sub(h.Seen) <= time.Minute

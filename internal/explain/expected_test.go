@@ -68,6 +68,7 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		"a loader has ramped up":       {free: 300, held: 130, changedAgo: 2000},
 		"the client has grown":         {free: 3000, held: 130, changedAgo: 9000, alerts: true},
 		"lowered before its peak":      {free: 3000, held: 130, changedAgo: 2000, old: "1000", alerts: true},
+		"raised long before":           {free: 3000, held: 130, changedAgo: 9000, old: "10", alerts: true},
 		"a burst":                      {free: 3000, held: 60, changedAgo: 9000},
 		"its usual peak":               {free: 3000, held: 130, usual: 300, changedAgo: 9000},
 		"an unusual peak":              {free: 3000, held: 910, usual: 300, changedAgo: 9000, alerts: true},

@@ -37,7 +37,7 @@ type Finding struct {
 	Cause *Cause `json:"cause,omitempty"`
 	// Baselines are those of the brokers in an OVERLOAD.
 	Baselines []Baseline `json:"baselines,omitempty"`
-	// Starves marks a CLIENT_THROTTLED whose client used to run faster.
+	// Starves marks a CLIENT_THROTTLED whose client used to run freely.
 	Starves bool `json:"starves,omitempty"`
 	// SymptomOf is the code of the finding that has the cause and the remedy, if that is another one.
 	SymptomOf Code `json:"symptomOf,omitempty"`

@@ -177,7 +177,7 @@ func checkClientQuotas(q *inquiry) {
 			Evidence: map[string]any{"quota": h.Quota, "delayMs": h.DelayMs, "throttledShare": h.Share},
 			Advice:   "Raise the quota if the client needs more throughput. Throttling does not indicate a broker problem."}
 		if f.Starves {
-			f.Advice += " If the lower rate is intended, raise the quota by any amount to end the incident."
+			f.Advice += " If this rate is intended, raise the quota by any amount to end the incident."
 		}
 		retried := q.takeErrors(func(e *report.Errors) bool { return q.isSymptom(e) && followsThrottling(e, h) && !q.hasCause(e) })
 		if len(retried) > 0 {

@@ -60,30 +60,30 @@ func (q *inquiry) chargeRebuilds() rebuildLoad {
 			rebuilding[s.replica] = true
 		}
 	}
-	covered := q.reportedShareOfLag()
+	copies, covered := q.Copying(), map[model.BrokerID]float64{} // the smallest share among a follower's leaders
+	for _, c := range copies {
+		covered[c.To] = min(cmp.Or(covered[c.To], 1), q.reportedShareOfLag(c.Leader))
+	}
 	for id := range rebuilding {
 		if crawls := !q.hasJustStarted(id) && q.copiesSlowerThan(id, rebuildRateMin, trendMin); crawls {
 			delete(rebuilding, id)
-		} else if q.progressTo(id).loads(covered * float64(q.trafficOf(id).Received)) {
+		} else if q.progressTo(id).loads(covered[id] * float64(q.trafficOf(id).Received)) {
 			load.into[id] = id
 		}
 	}
-	for _, c := range q.Copying() {
+	for _, c := range copies {
 		sent := progress{bytes: c.BytesLeft, rate: c.BytesPerSecond, ingest: c.ProducersBytesPerSecond, never: c.Never}
-		if rebuilding[c.To] && sent.loads(covered*float64(q.trafficOf(c.Leader).Sent)) {
+		if rebuilding[c.To] && sent.loads(q.reportedShareOfLag(c.Leader)*float64(q.trafficOf(c.Leader).Sent)) {
 			load.outOf[c.Leader] = c.To
 		}
 	}
 	return load
 }
 
-// reportedShareOfLag is the share of the lagging partitions that fit into the reports. The rates of copies cover only those.
-func (q *inquiry) reportedShareOfLag() float64 {
-	listed, omitted := 0, 0
-	for _, n := range q.Nodes {
-		listed, omitted = listed+len(n.Behind), omitted+n.BehindMore
-	}
-	return 1 - float64(omitted)/float64(max(1, listed+omitted))
+// reportedShareOfLag is the share of a leader's lagging partitions that fit into its report. Its copy rates cover only those.
+func (q *inquiry) reportedShareOfLag(leader model.BrokerID) float64 {
+	n := q.Nodes[leader]
+	return 1 - float64(n.BehindMore)/float64(max(1, len(n.Behind)+n.BehindMore))
 }
 
 // rebuildBehind returns the broker whose rebuild loads a link that the finding waits for, or NoBroker.

@@ -46,6 +46,7 @@ func ownerOf(c report.ThrottledClient) quotaOwner {
 type heldPeriod struct {
 	activity
 	free  time.Duration
+	steps int           // in which it was held back
 	usual time.Duration // the longest earlier period
 }
 
@@ -86,9 +87,9 @@ func (h *Clients) Add(flows map[report.Flow]float64, throttled []report.Throttle
 		}
 		if now.Sub(p.last) > activeGap {
 			p.usual = max(p.usual, p.last.Sub(p.since))
-			p.since, p.free = now, h.activeForLocked(owner, now)
+			p.since, p.free, p.steps = now, h.activeForLocked(owner, now), 0
 		}
-		p.last = now
+		p.last, p.steps = now, p.steps+1
 		h.held[owner] = p
 	}
 }
@@ -116,7 +117,11 @@ func (h *Clients) Throttling(c report.ThrottledClient, now time.Time) *report.Th
 	if now.Sub(p.last) > activeGap {
 		return &report.ThrottleHistory{}
 	}
-	return &report.ThrottleHistory{HeldSeconds: int(now.Sub(p.since).Seconds()), FreeSeconds: int(p.free.Seconds()),
+	held := now.Sub(p.since)
+	if mostlyFree := 2*time.Duration(p.steps)*Step < held; mostlyFree { // short, frequent bursts are its rhythm
+		p.usual = max(p.usual, held)
+	}
+	return &report.ThrottleHistory{HeldSeconds: int(held.Seconds()), FreeSeconds: int(p.free.Seconds()),
 		UsualSeconds: int(p.usual.Seconds())}
 }
 

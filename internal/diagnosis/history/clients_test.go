@@ -18,7 +18,7 @@ func TestHistoryOfAThrottledClient(t *testing.T) {
 	}{
 		"a loader":              {100, func(s int) bool { return s >= 105 }, "{495 5 0}"},
 		"it grows into a quota": {0, func(s int) bool { return s >= 500 }, "{100 500 0}"},
-		"frequent bursts":       {0, func(s int) bool { return s%50 == 0 }, "{600 0 0}"},
+		"frequent bursts":       {0, func(s int) bool { return s%50 == 0 }, "{600 0 600}"},
 		"an earlier burst":      {0, func(s int) bool { return s <= 90 || s >= 500 }, "{100 500 90}"},
 		"it has ended":          {0, func(s int) bool { return s <= 90 }, "{0 0 0}"},
 	} {
