@@ -25,6 +25,7 @@ type Fetch struct {
 	held   bool    // the last pass found a remote read to wait for
 	seen   []Seen
 	dirty  []*Entry
+	unread []*Entry // dirty entries that the last pass left for one with room
 	// Memory of seen and dirty for the usual fetch.
 	few      [4]Seen
 	fewDirty [4]*Entry
@@ -177,6 +178,7 @@ func (f *Fetch) pass(r Reader, records bool) (total int, now bool) {
 		room = 0
 	}
 	pending, awaited := false, false
+	f.unread = f.unread[:0]
 	for _, e := range entries {
 		if f.window == nil && (e.cursor != 0 || e.halted) {
 			e.rewind()
@@ -184,8 +186,14 @@ func (f *Fetch) pass(r Reader, records bool) (total int, now bool) {
 		if e.halted {
 			continue
 		}
+		// Each request to a full window causes a pass, which must not read thousands of waiting partitions again.
+		if !records && e.skipped && !e.Fresh {
+			f.unread = append(f.unread, e)
+			continue
+		}
 		s := r.Read(e, room, records && total == 0 && !e.probed())
 		s.entry, e.Fresh = e, e.Fresh && s.Early
+		e.skipped = s.Skipped
 		total += s.Bytes
 		room = max(0, room-s.Bytes)
 		now = now || s.urgent()
@@ -198,7 +206,7 @@ func (f *Fetch) pass(r Reader, records bool) (total int, now bool) {
 
 // waiting returns the entries that must be looked at again when the request wakes.
 func (f *Fetch) waiting() []*Entry {
-	f.dirty = f.dirty[:0]
+	f.dirty = append(f.dirty[:0], f.unread...)
 	for i := range f.seen {
 		if s := &f.seen[i]; s.Skipped || s.news() {
 			f.dirty = append(f.dirty, s.entry)
@@ -216,7 +224,7 @@ func (f *Fetch) answer(r Reader, total int) {
 		f.postpone(r)
 		return
 	}
-	f.dirty = f.dirty[:0]
+	f.dirty = append(f.dirty[:0], f.unread...)
 	for i := range f.seen {
 		if s := &f.seen[i]; s.Skipped {
 			f.dirty = append(f.dirty, s.entry)

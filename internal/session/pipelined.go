@@ -93,7 +93,7 @@ func (f *Fetch) servePipelined(r Reader) Parked {
 		}
 		need := f.MinBytes - total
 		w.pausedUntil = time.Time{}
-		if !open && (urgent || slices.ContainsFunc(f.seen, func(s Seen) bool { return s.Skipped })) {
+		if !open && (urgent || len(f.unread) > 0 || slices.ContainsFunc(f.seen, func(s Seen) bool { return s.Skipped })) {
 			need = math.MaxInt // more records change nothing: the pause must end, or a request arrive
 			if pause > 0 {
 				w.pausedUntil = now.Add(pause)

@@ -58,8 +58,9 @@ type Entry struct {
 	// Source is where the entry is subscribed, nil if nowhere.
 	Source Source
 
-	cursor pipeline.Cursor // owned by the holder of Serve, as is halted
-	halted bool            // a pipelined response has reported an error for this generation
+	cursor  pipeline.Cursor // owned by the holder of Serve, as are halted and skipped
+	halted  bool            // a pipelined response has reported an error for this generation
+	skipped bool            // the last read found records, but had no room
 
 	urgentHW bool // Consumed; guarded by Session.mu
 	dirty    bool // in Session.mu.dirty; guarded by Session.mu
