@@ -18,8 +18,8 @@ import (
 	"tidemark/internal/legible"
 )
 
-// handshakeMax is the TLS handshake timeout.
-const handshakeMax = 10 * time.Second
+// handshakeMax is the TLS handshake timeout. A client that is short of CPU time only adds to its load by starting again.
+const handshakeMax = authTimeout
 
 // Security is a listener's TLS configuration.
 type Security struct {
