@@ -176,7 +176,7 @@ func TestTLSHandshakesTakeTurns(t *testing.T) {
 				}
 			})
 		}
-		if retries, _ := c.reconnect(30, 1); retries > 0 || promptly.Load() == 0 {
+		if retries, _ := c.reconnect(int(handshakeMax/time.Second)+15, 1); retries > 0 || promptly.Load() == 0 {
 			t.Errorf("%d retries; %d clients of other addresses did not wait for the crowd", retries, promptly.Load())
 		}
 		<-time.After(time.Minute)

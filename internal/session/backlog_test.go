@@ -58,6 +58,14 @@ func TestFullWindowDoesNotReadItsBacklogAgain(t *testing.T) {
 	if len(b.sent) != perResponse || b.reads > partitions+perResponse {
 		t.Errorf("%d reads of %d partitions to send %d", b.reads, partitions, len(b.sent))
 	}
+	before, last := b.reads, s.All()[partitions-1]
+	last.Mark(Broken, 0)
+	serving.Resume(b, false)
+	s.SetPosition(last.Key, last.Position)
+	serving.Resume(b, false)
+	if got := b.reads - before; got != 2 {
+		t.Errorf("%d reads for an error and an acknowledgement, want 2", got)
+	}
 	for range partitions / perResponse {
 		request(pipeline.Depth - 1) // one response was applied
 	}

@@ -25,7 +25,7 @@ type Fetch struct {
 	held   bool    // the last pass found a remote read to wait for
 	seen   []Seen
 	dirty  []*Entry
-	unread []*Entry // dirty entries that the last pass left for one with room
+	unread []*Entry // backlogged entries that the last pass did not read
 	// Memory of seen and dirty for the usual fetch.
 	few      [4]Seen
 	fewDirty [4]*Entry

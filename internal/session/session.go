@@ -63,6 +63,7 @@ type Entry struct {
 	skipped bool            // the last read found records, but had no room
 
 	urgentHW bool // Consumed; guarded by Session.mu
+	mustRead bool // an urgent mark overrides skipped; guarded by Session.mu
 	dirty    bool // in Session.mu.dirty; guarded by Session.mu
 	gone     bool // forgotten; guarded by Session.mu
 }
@@ -258,6 +259,9 @@ func (s *Session) TakeDirty(dst []*Entry) []*Entry {
 	}
 	for _, e := range s.mu.dirty {
 		e.dirty = false
+		if e.mustRead {
+			e.skipped, e.mustRead = false, false
+		}
 		if !e.gone {
 			dst = append(dst, e)
 		}
@@ -305,7 +309,7 @@ func (e *Entry) Mark(what Change, bytes int) Parked {
 	case what == Quiet || what == Committed && s.Follower() && !e.urgentHW:
 		return nil
 	case what == Broken || what == Committed && e.urgentHW:
-		s.mu.need = 0
+		s.mu.need, e.mustRead = 0, true
 	default:
 		s.mu.need -= bytes
 	}
