@@ -87,9 +87,13 @@ func (c *cable) read(r peer.ReplicaFetch, p *peer.ReplicaFetchPartition, acknowl
 	return fp, len(fp.Records) > 0
 }
 
-func (c *cable) ListOffset(context.Context, model.BrokerID, model.TopicPartition, model.LeaderEpoch, int64,
-) (peer.ListedOffset, error) {
-	return peer.ListedOffset{Code: peer.CodeNotLeader}, nil
+func (c *cable) ListOffsets(_ context.Context, _ model.BrokerID, queries []peer.OffsetQuery,
+	at int64) (map[model.TopicPartition]peer.ListedOffset, error) {
+	listed := map[model.TopicPartition]peer.ListedOffset{}
+	for _, q := range queries {
+		listed[q.TP] = peer.ListedOffset{Code: peer.CodeNotLeader}
+	}
+	return listed, nil
 }
 
 // lateQuota is the quota of a node that is made after its fetchers.

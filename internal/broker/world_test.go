@@ -355,21 +355,25 @@ func (c *wire) ReplicaFetch(ctx context.Context, r peer.ReplicaFetch, out *peer.
 	return c.travel()
 }
 
-func (c *wire) ListOffset(_ context.Context, _ model.BrokerID, tp model.TopicPartition, epoch model.LeaderEpoch, at int64,
-) (o peer.ListedOffset, err error) {
+func (c *wire) ListOffsets(_ context.Context, _ model.BrokerID, queries []peer.OffsetQuery,
+	at int64) (map[model.TopicPartition]peer.ListedOffset, error) {
+	listed := map[model.TopicPartition]peer.ListedOffset{}
 	if err := c.travel(); err != nil {
-		return o, err
+		return nil, err
 	}
-	o.Code = peer.CodeNotLeader
-	if p, err := c.to.n.Partition(tp); err == nil {
-		if leads, in := p.Leads(); leads && in == epoch {
-			o.Code, o.Offset = peer.CodeNone, p.LogStart()
-			if at == peer.LatestOffset {
-				o.Offset = p.LogEnd()
+	for _, q := range queries {
+		o := peer.ListedOffset{Code: peer.CodeNotLeader}
+		if p, err := c.to.n.Partition(q.TP); err == nil {
+			if leads, in := p.Leads(); leads && in == q.CurrentEpoch {
+				o.Code, o.Offset = peer.CodeNone, p.LogStart()
+				if at == peer.LatestOffset {
+					o.Offset = p.LogEnd()
+				}
 			}
 		}
+		listed[q.TP] = o
 	}
-	return o, c.travel()
+	return listed, c.travel()
 }
 
 // stop ends a process as an operator asks for.

@@ -1,13 +1,11 @@
 package fetcher
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"tidemark/internal/journal"
-	"tidemark/internal/model"
 	"tidemark/internal/peer"
 	"tidemark/internal/record"
 	"tidemark/internal/replica"
@@ -20,10 +18,6 @@ func (l *loop) apply(r *peer.FetchedPartition) error {
 	if p == nil {
 		return nil // removed meanwhile, or never asked for // invariant 2
 	}
-	if r.Code == peer.CodeOffsetOutOfRange && l.window == nil {
-		l.outOfRange(p)
-		return nil
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !l.expectsLocked(p, r) {
@@ -33,8 +27,8 @@ func (l *loop) apply(r *peer.FetchedPartition) error {
 		p.a.Replica.LeaderLeft(p.a.Epoch, r.HighWatermark)
 	}
 	switch r.Code { // flat switch
-	case peer.CodeOffsetOutOfRange: // the lookups would wait behind the credits, so ask again without any
-		l.link.sequentialOnce = true
+	case peer.CodeOffsetOutOfRange:
+		l.queueResetLocked(p)
 	case peer.CodeNone:
 		if r.Diverging != nil {
 			l.truncateDiverged(p, r)
@@ -175,68 +169,6 @@ func (l *loop) truncateDiverged(p *follower, r *peer.FetchedPartition) {
 	if err != nil {
 		l.troubleLocked(p, err)
 	}
-}
-
-// outOfRange finds out on which side of the leader's log the replica is. The
-// lookups hold up the loop, as they do in Kafka, but no lock: whoever takes the
-// partition away, because the metadata has changed, doesn't wait for a leader
-// that has stopped to answer.
-func (l *loop) outOfRange(p *follower) {
-	p.mu.Lock()
-	asked, own := p.askedLocked(), p.pos.Offset
-	p.mu.Unlock()
-	if !asked {
-		return
-	}
-	d, code, err := l.locate(p, own)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.gone { // the metadata took it away while the leader was asked
-		return
-	}
-	switch {
-	case err != nil:
-		l.delayLocked(p, replica.TroubleRange, err.Error())
-		return
-	case code == peer.CodeFencedLeaderEpoch:
-		l.fencedLocked(p)
-		return
-	case code != peer.CodeNone:
-		l.delayLocked(p, replica.TroubleRefused, code.String())
-		return
-	}
-	switch d.Action {
-	case replica.TruncateTo:
-		err = p.a.Replica.TruncateTo(p.a.Epoch, d.Offset, d.Reason)
-	case replica.StartAt:
-		if err = p.a.Replica.StartAt(p.a.Epoch, d.Offset, d.Reason); err == nil {
-			l.returnAfterResetLocked(p)
-		}
-	default:
-		l.delayLocked(p, replica.TroubleRange, "leader returned OFFSET_OUT_OF_RANGE for an offset within its log")
-	}
-	if err != nil {
-		l.troubleLocked(p, err)
-	}
-}
-
-// locate asks the leader where its log ends and, if need be, where it begins.
-func (l *loop) locate(p *follower, own model.Offset) (replica.RangeDecision, peer.Code, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, l.cfg.Timeout)
-	defer cancel()
-	end, err := l.conn.ListOffset(ctx, l.cfg.Self, p.a.TP, p.a.Epoch, peer.LatestOffset)
-	if err != nil || end.Code != peer.CodeNone {
-		return replica.RangeDecision{}, end.Code, err
-	}
-	d := replica.DecideOutOfRange(own, end.Offset, model.NoOffset)
-	if d.Action != replica.AskEarliest {
-		return d, peer.CodeNone, nil
-	}
-	start, err := l.conn.ListOffset(ctx, l.cfg.Self, p.a.TP, p.a.Epoch, peer.EarliestOffset)
-	if err != nil || start.Code != peer.CodeNone {
-		return d, start.Code, err
-	}
-	return replica.DecideOutOfRange(own, end.Offset, start.Offset), peer.CodeNone, nil
 }
 
 // troubleLocked takes an error of the local replica: a role that ended leaves

@@ -36,6 +36,8 @@ type TieredReplica interface {
 // tieredLeader is a Leader that also answers OffsetForLeaderEpoch; *peer.Conn is one.
 type tieredLeader interface {
 	Leader
+	ListOffset(ctx context.Context, self model.BrokerID, tp model.TopicPartition, current model.LeaderEpoch,
+		timestamp int64) (peer.ListedOffset, error)
 	EpochEndOffset(ctx context.Context, self model.BrokerID, tp model.TopicPartition,
 		current, requested model.LeaderEpoch) (peer.ListedOffset, error)
 }

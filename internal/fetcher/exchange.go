@@ -120,5 +120,6 @@ func (l *loop) applyAll(r *peer.ReplicaFetchResult) (err error) {
 			err = bad
 		}
 	}
+	l.resetQueued()
 	return err
 }

@@ -196,6 +196,9 @@ type fakeLeader struct {
 	version int16
 	reply   func(*peer.ReplicaFetchResult) // bends an answer
 	mute    bool                           // ListOffset gets no answer
+
+	lookups     int // ListOffsets requests
+	lookupCodes map[model.TopicPartition]peer.Code
 }
 
 func newLeader() *fakeLeader {
@@ -297,20 +300,26 @@ func (f *fakeLeader) fill(out *peer.ReplicaFetchResult) {
 	}
 }
 
-func (f *fakeLeader) ListOffset(ctx context.Context, _ model.BrokerID, tp model.TopicPartition, _ model.LeaderEpoch,
-	at int64) (peer.ListedOffset, error) {
+func (f *fakeLeader) ListOffsets(ctx context.Context, _ model.BrokerID, queries []peer.OffsetQuery,
+	at int64) (map[model.TopicPartition]peer.ListedOffset, error) {
+	listed := map[model.TopicPartition]peer.ListedOffset{}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.lookups++
 	if f.mute {
 		f.mu.Unlock()
 		<-ctx.Done()
 		f.mu.Lock()
-		return peer.ListedOffset{}, ctx.Err()
+		return nil, ctx.Err()
 	}
-	if at == peer.LatestOffset {
-		return peer.ListedOffset{Offset: f.logs[tp].end()}, nil
+	for _, q := range queries {
+		o := peer.ListedOffset{Code: f.lookupCodes[q.TP], Offset: f.logs[q.TP].start}
+		if at == peer.LatestOffset {
+			o.Offset = f.logs[q.TP].end()
+		}
+		listed[q.TP] = o
 	}
-	return peer.ListedOffset{Offset: f.logs[tp].start}, nil
+	return listed, nil
 }
 
 func (f *fakeLeader) with(fn func()) {

@@ -85,8 +85,8 @@ type Fetched struct {
 // Leader is one connection to a leader; *peer.Conn implements it.
 type Leader interface {
 	ReplicaFetch(context.Context, peer.ReplicaFetch, *peer.ReplicaFetchResult) error
-	ListOffset(ctx context.Context, self model.BrokerID, tp model.TopicPartition, current model.LeaderEpoch,
-		timestamp int64) (peer.ListedOffset, error)
+	ListOffsets(ctx context.Context, self model.BrokerID, queries []peer.OffsetQuery,
+		timestamp int64) (map[model.TopicPartition]peer.ListedOffset, error)
 	Close() error
 }
 

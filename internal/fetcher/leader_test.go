@@ -200,21 +200,26 @@ func (l *line) ReplicaFetch(ctx context.Context, r peer.ReplicaFetch, out *peer.
 	}
 }
 
-func (l *line) ListOffset(ctx context.Context, _ model.BrokerID, tp model.TopicPartition, e model.LeaderEpoch,
-	at int64) (o peer.ListedOffset, err error) {
+func (l *line) ListOffsets(ctx context.Context, _ model.BrokerID, queries []peer.OffsetQuery,
+	at int64) (map[model.TopicPartition]peer.ListedOffset, error) {
+	listed := map[model.TopicPartition]peer.ListedOffset{}
 	if err := l.travel(ctx); err != nil {
-		return o, err
+		return nil, err
 	}
 	l.h.mu.Lock()
-	s := l.h.seats[tp]
-	if o.Code = s.refuses(e); o.Code == peer.CodeNone {
-		o.Offset = s.log.start
-		if at == peer.LatestOffset {
-			o.Offset = s.log.end()
+	for _, q := range queries {
+		s := l.h.seats[q.TP]
+		o := peer.ListedOffset{Code: s.refuses(q.CurrentEpoch)}
+		if o.Code == peer.CodeNone {
+			o.Offset = s.log.start
+			if at == peer.LatestOffset {
+				o.Offset = s.log.end()
+			}
 		}
+		listed[q.TP] = o
 	}
 	l.h.mu.Unlock()
-	return o, l.travel(ctx)
+	return listed, l.travel(ctx)
 }
 
 func (s *seat) refuses(e model.LeaderEpoch) peer.Code {

@@ -62,6 +62,7 @@ type loop struct {
 	// appended are the partitions that the answer being applied was appended to.
 	appended []*follower
 	leaving  []*follower                  // those of appended that change lanes
+	resets   []reset                      // the partitions that it found out of range
 	named    []peer.ReplicaFetchPartition // empty: memory of the last request
 	refresh  time.Time                    // when all partitions are looked at again
 	retryAt  time.Time                    // after a failed request

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListOffsets (key 2) as a follower sends it: one partition, with its own
+// ListOffsets (key 2) as a follower sends it: with its own
 // replica id, to find where a leader's log begins or ends.
 
 // The two timestamps that followers ask for.
@@ -28,24 +28,41 @@ type ListedOffset struct {
 // ListOffset asks for one offset. current fences: the leader refuses another leader epoch.
 func (c *Conn) ListOffset(ctx context.Context, replica model.BrokerID, tp model.TopicPartition,
 	current model.LeaderEpoch, timestamp int64) (ListedOffset, error) {
+	listed, err := c.ListOffsets(ctx, replica, []OffsetQuery{{TP: tp, CurrentEpoch: current}}, timestamp)
+	return listed[tp], err
+}
+
+// ListOffsets returns a result for each of the partitions, which must be distinct, or an error. A consumer passes NoBroker.
+func (c *Conn) ListOffsets(ctx context.Context, replica model.BrokerID, queries []OffsetQuery,
+	timestamp int64) (map[model.TopicPartition]ListedOffset, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = int32(replica)
-	t := kmsg.NewListOffsetsRequestTopic()
-	t.Topic = tp.Topic
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = tp.Partition, int32(current), timestamp
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
+	topicIndex := map[string]int{}
+	for _, q := range queries {
+		if _, seen := topicIndex[q.TP.Topic]; !seen {
+			topicIndex[q.TP.Topic] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.TP.Topic})
+		}
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = q.TP.Partition, int32(q.CurrentEpoch), timestamp
+		t := &req.Topics[topicIndex[q.TP.Topic]]
+		t.Partitions = append(t.Partitions, p)
+	}
 	resp, err := do[*kmsg.ListOffsetsResponse](ctx, c, req)
 	if err != nil {
-		return ListedOffset{}, err
+		return nil, err
 	}
+	listed := make(map[model.TopicPartition]ListedOffset, len(queries))
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if t.Topic == tp.Topic && p.Partition == tp.Partition {
-				return ListedOffset{Code(p.ErrorCode), model.Offset(p.Offset), model.LeaderEpoch(p.LeaderEpoch)}, nil
-			}
+			tp := model.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			listed[tp] = ListedOffset{Code(p.ErrorCode), model.Offset(p.Offset), model.LeaderEpoch(p.LeaderEpoch)}
 		}
 	}
-	return ListedOffset{}, fmt.Errorf("list offsets: %w: partition %s is missing", ErrMalformed, tp)
+	for _, q := range queries {
+		if _, found := listed[q.TP]; !found {
+			return nil, fmt.Errorf("list offsets: %w: partition %s is missing", ErrMalformed, q.TP)
+		}
+	}
+	return listed, nil
 }

@@ -118,30 +118,3 @@ func (c *Conn) EpochEndOffsets(ctx context.Context, queries []OffsetQuery) (map[
 	}
 	return out, nil
 }
-
-// ListOffsets is ListOffset for a consumer and many partitions. Those of one topic must be adjacent.
-func (c *Conn) ListOffsets(ctx context.Context, queries []OffsetQuery, timestamp int64) (map[model.TopicPartition]ListedOffset, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	for i, q := range queries {
-		if i == 0 || q.TP.Topic != queries[i-1].TP.Topic {
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.TP.Topic})
-		}
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = q.TP.Partition, int32(q.CurrentEpoch), timestamp
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, p)
-	}
-	resp, err := do[*kmsg.ListOffsetsResponse](ctx, c, req)
-	if err != nil {
-		return nil, err
-	}
-	out := make(map[model.TopicPartition]ListedOffset, len(queries))
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			out[model.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = ListedOffset{Code(p.ErrorCode), model.Offset(p.Offset),
-				model.LeaderEpoch(p.LeaderEpoch)}
-		}
-	}
-	return out, nil
-}

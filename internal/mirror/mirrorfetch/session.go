@@ -234,11 +234,11 @@ func (s *session) validate(epochs, bounds map[*Task]request) error {
 	if len(bounds) == 0 {
 		return nil
 	}
-	starts, err := s.conn.ListOffsets(ctx, queries(bounds), peer.EarliestOffset)
+	starts, err := s.conn.ListOffsets(ctx, model.NoBroker, queries(bounds), peer.EarliestOffset)
 	if err != nil {
 		return err
 	}
-	ends, err := s.conn.ListOffsets(ctx, queries(bounds), peer.LatestOffset)
+	ends, err := s.conn.ListOffsets(ctx, model.NoBroker, queries(bounds), peer.LatestOffset)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"tidemark/internal/model"
 	"tidemark/internal/peer"
 )
 
@@ -26,7 +27,7 @@ func (s *session) probeEnds(ctx context.Context) {
 	if probe.connect() != nil {
 		return
 	}
-	ends, _ := probe.conn.ListOffsets(ctx, queries(s.fetches.wanted), peer.LatestOffset)
+	ends, _ := probe.conn.ListOffsets(ctx, model.NoBroker, queries(s.fetches.wanted), peer.LatestOffset)
 	for t := range s.fetches.wanted {
 		if end, ok := ends[t.p.TP()]; ok && end.Code == peer.CodeNone {
 			t.mu.Lock()
