@@ -120,7 +120,7 @@ func (q *inquiry) addFencingReason(id model.BrokerID, f *draft) {
 		f.Evidence["fencedFor"] = e.Detail
 	}
 	if n := q.Nodes[id]; f.Code == CodeBrokerFenced && n != nil && len(n.NotReady) > 0 {
-		f.Failure.File = notReadyCause(n)
+		f.Failure.File, f.Advice = notReadyCause(n), readinessAdvice
 		f.Evidence["notReady"] = strings.Join(n.NotReady, "; ")
 	}
 }
@@ -147,6 +147,8 @@ func (q *inquiry) leaderCount(id model.BrokerID) (n int) {
 
 // wholeCluster reports whether the scope is the whole cluster.
 func (q *inquiry) wholeCluster() bool { return q.scope == Scope{} }
+
+const readinessAdvice = "See /readyz?verbose on that broker for the failing readiness checks."
 
 const refusalAdvice = "Fix the TLS or SASL configuration. Changed keystores and truststores are reloaded within 10 s, without a restart."
 
@@ -194,7 +196,7 @@ func unavailableFinding(b *metadata.Broker, who string, c report.Contact) (f dra
 			"cores have spare capacity meanwhile, raise num.recovery.threads.per.data.dir for the next startup."
 	default:
 		f.Code, f.Sentence = CodeBrokerFenced, fmt.Sprintf("Broker %s is fenced by the controller", who)
-		f.Advice = "See /readyz?verbose on that broker for the failing readiness checks."
+		f.Advice = readinessAdvice
 		if c == report.Answers {
 			f.Sentence += ", although it responds to requests"
 		} else if c == "" {

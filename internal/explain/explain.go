@@ -91,12 +91,11 @@ func Explain(e *Evidence, s Scope) Answer {
 
 // copying are the copies that partitions in the scope wait for.
 func (q *inquiry) copying() []Copying {
-	type way struct{ leader, to model.BrokerID }
-	wanted := map[way]bool{}
+	wanted := map[route]bool{}
 	for _, s := range q.symptoms {
-		wanted[way{s.p.Leader, s.replica}] = true
+		wanted[s.route()] = true
 	}
-	return slices.DeleteFunc(q.Copying(), func(c Copying) bool { return !wanted[way{c.Leader, c.To}] })
+	return slices.DeleteFunc(q.Copying(), func(c Copying) bool { return !wanted[route{c.Leader, c.To}] })
 }
 
 // stages run in order, and so do their rules; render.go then writes the findings.

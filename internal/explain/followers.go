@@ -211,18 +211,23 @@ func checkFollowers(q *inquiry) {
 		symptoms []*symptom
 	}
 	var groups []group
+	typical := q.typicalSymptoms()
 	for _, s := range q.symptoms {
 		if s.claimed || s.p.Leader == model.NoBroker {
 			continue
 		}
 		b := findingTemplate{code: CodeReplicasBehind, of: byFollower, text: "Replicas on broker %s are out of sync",
 			advice: "The cause is not known yet. Check again shortly with tidemark replicas or the web console."}
-		if q.followsRestart(s) {
+		judged := s
+		if like := typical[s.route()]; like != nil && s.log == nil {
+			judged = like
+		}
+		if q.followsRestart(judged) {
 			b = causeTemplates[replicastate.CauseBacklog]
-		} else if known, ok := causeTemplates[s.cause()]; ok {
+		} else if known, ok := causeTemplates[judged.cause()]; ok {
 			b = known
 		}
-		culprit := b.of(s)
+		culprit := b.of(judged)
 		i := slices.IndexFunc(groups, func(g group) bool { return g.template.code == b.code && g.culprit.is(culprit) })
 		if i < 0 {
 			i = len(groups)
@@ -241,6 +246,32 @@ func checkFollowers(q *inquiry) {
 		}
 		q.add(f, g.symptoms)
 	}
+}
+
+// route is the replication from one broker to another.
+type route struct{ leader, follower model.BrokerID }
+
+func (s *symptom) route() route { return route{s.p.Leader, s.replica} }
+
+// typicalSymptoms has a symptom with the most common cause on each route. It stands in for the partitions that the leader has
+// not reported, because its report was full or its metadata is newer.
+func (q *inquiry) typicalSymptoms() map[route]*symptom {
+	type key struct {
+		route route
+		cause replicastate.Cause
+	}
+	typical, counts := map[route]*symptom{}, map[key]int{}
+	for _, s := range q.symptoms {
+		if s.claimed || s.reported == nil || s.reported.InSync {
+			continue
+		}
+		k := key{s.route(), s.cause()}
+		counts[k]++
+		if best := typical[k.route]; best == nil || counts[k] > counts[key{k.route, best.cause()}] {
+			typical[k.route] = s
+		}
+	}
+	return typical
 }
 
 func (b findingTemplate) finding(who party, of []*symptom) draft {

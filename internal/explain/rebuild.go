@@ -26,12 +26,21 @@ func (q *inquiry) hasJustStarted(id model.BrokerID) bool {
 	return n != nil && q.At.Sub(n.Started.Add(-n.Clock)) < startGrace
 }
 
-// followsRestart matches what a healthy follower shows until it has fetched each partition a few times.
+// followsRestart matches what a healthy follower shows until it has fetched each partition a few times. Among thousands,
+// a partition can wait minutes for its turn.
 func (q *inquiry) followsRestart(s *symptom) bool {
 	return s.hasCause(replicastate.CauseNeverFetched, replicastate.CauseEpochMismatch, replicastate.CauseFetchStopped,
 		replicastate.CauseNotAdvancing, replicastate.CauseOverwhelmed, replicastate.CauseSlowerThanLeader,
 		replicastate.CauseISRUpdatePending) &&
-		q.hasJustStarted(s.replica) && q.isRebuilding(s) && followerCause(s.reported).Kind == ""
+		q.isRebuilding(s) && followerCause(s.reported).Kind == "" && (q.hasJustStarted(s.replica) || q.gainsOn(s.p.Leader, s.replica))
+}
+
+// gainsOn reports whether a follower's total backlog on a leader shrinks.
+func (q *inquiry) gainsOn(leader, follower model.BrokerID) bool {
+	return slices.ContainsFunc(q.Nodes[leader].Copies, func(c report.Copy) bool {
+		gain, _ := gainOf(&c)
+		return c.To == follower && gain >= max(rebuildRateMin, breakEven*c.Written)
+	})
 }
 
 // isRebuilding reports whether a follower lags because it lost its log or was offline, rather than because it is slow.
@@ -60,30 +69,20 @@ func (q *inquiry) chargeRebuilds() rebuildLoad {
 			rebuilding[s.replica] = true
 		}
 	}
-	copies, covered := q.Copying(), map[model.BrokerID]float64{} // the smallest share among a follower's leaders
-	for _, c := range copies {
-		covered[c.To] = min(cmp.Or(covered[c.To], 1), q.reportedShareOfLag(c.Leader))
-	}
 	for id := range rebuilding {
 		if crawls := !q.hasJustStarted(id) && q.copiesSlowerThan(id, rebuildRateMin, trendMin); crawls {
 			delete(rebuilding, id)
-		} else if q.progressTo(id).loads(covered[id] * float64(q.trafficOf(id).Received)) {
+		} else if q.progressTo(id).loads(float64(q.trafficOf(id).Received)) {
 			load.into[id] = id
 		}
 	}
-	for _, c := range copies {
+	for _, c := range q.Copying() {
 		sent := progress{bytes: c.BytesLeft, rate: c.BytesPerSecond, ingest: c.ProducersBytesPerSecond, never: c.Never}
-		if rebuilding[c.To] && sent.loads(q.reportedShareOfLag(c.Leader)*float64(q.trafficOf(c.Leader).Sent)) {
+		if rebuilding[c.To] && sent.loads(float64(q.trafficOf(c.Leader).Sent)) {
 			load.outOf[c.Leader] = c.To
 		}
 	}
 	return load
-}
-
-// reportedShareOfLag is the share of a leader's lagging partitions that fit into its report. Its copy rates cover only those.
-func (q *inquiry) reportedShareOfLag(leader model.BrokerID) float64 {
-	n := q.Nodes[leader]
-	return 1 - float64(n.BehindMore)/float64(max(1, len(n.Behind)+n.BehindMore))
 }
 
 // rebuildBehind returns the broker whose rebuild loads a link that the finding waits for, or NoBroker.
@@ -99,6 +98,19 @@ func (q *inquiry) rebuildBehind(f *draft) model.BrokerID {
 	}
 	for _, end := range ends {
 		if id, loaded := q.rebuilds.outOf[end]; loaded && !q.hasSlowerEnd(f) {
+			return id
+		}
+	}
+	return model.NoBroker
+}
+
+// rebuildThatOverloads returns the broker whose rebuild one of the overloaded brokers sends or receives, or NoBroker.
+func (q *inquiry) rebuildThatOverloads(overloads []overload) model.BrokerID {
+	for _, o := range overloads {
+		if id, loaded := q.rebuilds.into[o.broker]; loaded {
+			return id
+		}
+		if id, loaded := q.rebuilds.outOf[o.broker]; loaded {
 			return id
 		}
 	}
@@ -132,11 +144,15 @@ func (q *inquiry) isByClients(o overload) bool {
 func (q *inquiry) addRebuild(id model.BrokerID, symptoms []int) {
 	of := slices.DeleteFunc(slices.Clone(q.symptoms), func(s *symptom) bool { return s.replica != id || s.reported == nil })
 	largest := slices.MaxFunc(of, func(a, b *symptom) int { return cmp.Compare(a.reported.LagBytes, b.reported.LagBytes) })
+	resource := q.findings[symptoms[0]].Cause.Resource
+	if resource == OnTimer { // a busy follower fetches late
+		resource = OnLink
+	}
 	f := draft{Code: CodeCatchingUp, Culprit: brokerCulprit(id), Since: q.since(of), Evidence: map[string]any{},
-		Cause:    Cause{Kind: MoreDemand, Resource: OnLink, Contributor: &Contributor{ByMove, largest.p.TP.Topic}},
-		Sentence: fmt.Sprintf("Broker %s is catching up, and copies its replicas as fast as the network allows", q.brokerLabel(id)),
-		Advice: waitAdvice + " If the copy delays clients, set replication throttles. Check the network only if the rate is " +
-			"far below its bandwidth."}
+		Cause:    Cause{Kind: MoreDemand, Resource: resource, Contributor: &Contributor{ByMove, largest.p.TP.Topic}},
+		Sentence: fmt.Sprintf("Broker %s is catching up, and copies its replicas as fast as it can", q.brokerLabel(id)),
+		Advice: waitAdvice + " If the copy delays clients, set replication throttles. Check the network and the disks only if " +
+			"the rate is far below their bandwidth."}
 	q.progressTo(id).fill(&f)
 	for i := range q.findings {
 		other := &q.findings[i]

@@ -73,11 +73,6 @@ func TestTrafficIsChargedInEachDirection(t *testing.T) {
 			catchingUp + "WRITES_WAIT network 1-2: capacity link"},
 		"the follower receives much more": {func(e *Evidence) { e.link(3, anyNode, "", lossy); e.moves(200_000, 0, 3) },
 			"NETWORK broker 3: capacity link"},
-		"the reports omit most of the copy": {func(e *Evidence) {
-			e.link(3, anyNode, "", lossy)
-			e.moves(200_000, 0, 3)
-			e.Nodes[1].BehindMore = 20
-		}, rebuild},
 		"a replay is larger": {func(e *Evidence) {
 			e.slowLinkOfLeader()
 			e.carries(1, 300, 30_000, flow(report.Consumed, "t", 20_000, 22), flow(report.Copied, "t", 9000, 22))

@@ -83,7 +83,11 @@ func (q *inquiry) takeDemand(all waiting) (rest []int) {
 	rebuilds := map[model.BrokerID][]int{}
 	for _, i := range all.findings {
 		found := q.overloadsBehind(&q.findings[i], all.brokers)
-		if id := q.rebuildBehind(&q.findings[i]); id != model.NoBroker && !slices.ContainsFunc(found, q.isByClients) {
+		id := q.rebuildBehind(&q.findings[i])
+		if id == model.NoBroker {
+			id = q.rebuildThatOverloads(found)
+		}
+		if id != model.NoBroker && !slices.ContainsFunc(found, q.isByClients) {
 			rebuilds[id] = append(rebuilds[id], i)
 		} else if len(found) > 0 {
 			overloads, explained = append(overloads, found...), append(explained, i)

@@ -130,6 +130,9 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 	acks := c.scanLeaders(parts.Broker, out)
 	out.SlowWrites, out.Missed = parts.Broker.Slow.Since(now.Add(-slowWriteWindow)), parts.Broker.Missed.Recent(now)
 	out.Copies, out.Waits = c.copies(parts.image(), out.Behind), waits(acks)
+	if more := len(out.Behind) - report.MaxBehind; more > 0 { // Copies covers them all
+		out.Behind, out.BehindMore = out.Behind[:report.MaxBehind], more
+	}
 	out.Blocked = history.Blocked(parts.Broker.Groups.BlockedRebalances(), now)
 	out.Stalled = c.groupLag.Stalled(parts.Broker.committed, now)
 }
@@ -177,10 +180,6 @@ func (c *Collector) scanLeaders(b *BrokerParts, out *report.Node) map[string]top
 		}
 		well := func(f partition.FollowerMeasures) bool { return f.InISR && f.Health == replicastate.InSync }
 		if !slices.ContainsFunc(m.Followers, func(f partition.FollowerMeasures) bool { return !well(f) }) {
-			continue
-		}
-		if len(out.Behind) == report.MaxBehind {
-			out.BehindMore++
 			continue
 		}
 		if b := behind(p.State(), out.At); len(b.Followers) > 0 {

@@ -1,0 +1,41 @@
+package explain
+
+import (
+	"testing"
+	"time"
+
+	"tidemark/internal/diagnosis/replicastate"
+	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/model"
+)
+
+// Broker 3 restarted ten minutes ago, and copies more partitions from broker 1 than fit into a response or a report.
+func TestLargeRebuildStaysTheCause(t *testing.T) {
+	const rebuild = "CATCHING_UP broker 3"
+	copies := func(kBPerSecond int64, cause replicastate.Cause) func(*Evidence) {
+		return func(e *Evidence) {
+			e.copiesTo(3, kBPerSecond, 0, cause)
+			e.Lacking[model.TopicPartition{Topic: "t"}] = e.At.Add(-time.Hour)
+		}
+	}
+	causeCases{
+		"partitions await their turn":  {copies(9000, replicastate.CauseOverwhelmed), rebuild},
+		"partitions await their reset": {copies(9000, replicastate.CauseNeverFetched), rebuild},
+		"the copy stops":               {copies(0, replicastate.CauseFetchStopped), "REPLICAS_BEHIND broker 3"},
+		"appends fail":                 {copies(9000, replicastate.CauseAppendFailed), "APPEND_FAILED broker 3"},
+		"it fell behind while running": {func(e *Evidence) { e.copiesTo(3, 9000, 0, replicastate.CauseNotAdvancing) },
+			"REPLICAS_BEHIND broker 3"},
+		"another leader reports nothing": {func(e *Evidence) { copies(9000, replicastate.CauseBacklog)(e); part(e, "t", 1).Leader = 2 },
+			rebuild + "; REPLICAS_BEHIND broker 3"},
+		"the copy loads the leader's disk": {func(e *Evidence) {
+			copies(9000, replicastate.CauseBacklog)(e)
+			e.waits(2, 1, "append")
+			e.carries(1, 300, 9300, flow(report.Copied, "t", 9000, 22))
+		}, rebuild + ": demand disk move t"},
+	}.check(t, func(e *Evidence) {
+		e.Nodes[3].Started = e.At.Add(-10 * time.Minute)
+		omitted := part(e, "t", 1)
+		omitted.Leader, omitted.ISR = 1, []model.BrokerID{1, 2}
+		e.Nodes[1].BehindMore = 1
+	})
+}
