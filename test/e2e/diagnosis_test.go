@@ -282,6 +282,9 @@ func diagnosePaused(d *diagnosed) {
 	d.says(question{"Why do requests to broker 2 hang?", "an established connection that no longer gets responses"},
 		"BROKER_PAUSED", "broker 2", two)
 	two.Continue()
+	// Its session may have expired. Without its leadership, no second leader could distinguish a slow link from a slow follower.
+	d.well()
+	d.elect(kadm.ElectPreferredReplica, "led-by-2")
 }
 
 func diagnoseSlowFollower(d *diagnosed) {
