@@ -3127,6 +3127,8 @@ components:
       type: object
     explain.SlowGroup:
       properties:
+        clientId:
+          type: string
         consumed:
           type: number
         group:
@@ -3267,7 +3269,7 @@ components:
           type: integer
         heldSeconds:
           type: integer
-        usualSeconds:
+        queuedSeconds:
           type: integer
       type: object
     explain.ThrottledClient:

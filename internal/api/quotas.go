@@ -83,6 +83,11 @@ func (m *QuotaMeter) RecordProduce(bytes int, responds bool) int32 {
 	return m.throttle(delay)
 }
 
+// RecordBatchTime records the timestamp of the newest batch in a throttled produce request.
+func (m *QuotaMeter) RecordBatchTime(created time.Time) {
+	m.meters.RecordAge(m.client, m.start.Sub(created))
+}
+
 // RecordFetch is RecordRequestTime for a fetch response of the given size. If send is false, the records must not
 // be sent.
 func (m *QuotaMeter) RecordFetch(bytes int) (millis int32, send bool) {

@@ -48,19 +48,19 @@ func (q *inquiry) throttleHarms(c report.ThrottledClient) bool {
 const (
 	// A loader reaches its quota within rampUpSeconds.
 	rampUpSeconds = 10 * 60
-	// A burst stays at the quota for less than burstSeconds.
-	burstSeconds = 2 * 60
+	// expiringSeconds is three quarters of the Java producer's default delivery.timeout.ms.
+	expiringSeconds = 90
 )
 
-// hasJustOutgrown reports whether a client that used to run freely has now been at its quota for unusually long. It is true
-// only at that onset, so that an incident stays ended once the operator has confirmed the rate.
-func hasJustOutgrown(h *report.ThrottleHistory) bool {
-	overdue := h.HeldSeconds - max(burstSeconds, 3*h.UsualSeconds)
-	return h.FreeSeconds >= rampUpSeconds && overdue >= 0 && overdue < burstSeconds
+// nearsDeliveryTimeout reports whether the records of a producer that used to run freely are about to expire in its buffer.
+// A loader is exempt, because its buffer is always full.
+func nearsDeliveryTimeout(c report.ThrottledClient) bool {
+	return c.History != nil && c.History.FreeSeconds >= rampUpSeconds && c.History.QueuedSeconds >= expiringSeconds
 }
 
-// starves reports whether a client has outgrown its quota, or a change has cut it below the rate at which it was running. The
-// operator has declared the rate as intended by singling the client out during an overload, or by raising the quota afterwards.
+// starves reports whether a producer nears its delivery timeout, or a change has cut a client below the rate at which it was
+// running. The operator has declared that rate as intended by singling the client out during an overload, or by raising the
+// quota afterwards. Time at the quota is no evidence, because a healthy peak can last as long.
 func (q *inquiry) starves(c report.ThrottledClient) bool {
 	throttle, latest := draft{Code: CodeClientThrottled, About: quotaSubject(c)}, Change{}
 	for _, change := range q.Others {
@@ -73,17 +73,14 @@ func (q *inquiry) starves(c report.ThrottledClient) bool {
 	}
 	heldSince := q.At.Add(-time.Duration(c.History.HeldSeconds) * time.Second)
 	before := heldSince.Sub(latest.At)
-	if latest.raisesLimit() && before.Seconds() < rampUpSeconds {
-		return false
-	}
 	ranFreely := before >= -suspectLag && before.Seconds() < float64(c.History.FreeSeconds)
 	relieves := latest.User != DefaultEntity && latest.ClientID != DefaultEntity && slices.ContainsFunc(q.Held, func(h HeldCause) bool {
 		return h.Code == CodeOverload && latest.At.Sub(h.Seen) <= time.Minute
 	})
-	begins := q.At.Sub(latest.At) <= suspectClose && ranFreely && !latest.ValuesUnknown && !relieves
-	outgrown := before > suspectClose && hasJustOutgrown(c.History)
-	return begins || outgrown || slices.ContainsFunc(q.Held, func(h HeldCause) bool {
-		return !h.Ended && h.Quota == c.Quota && h.User == throttle.About.User && h.ClientID == throttle.About.ClientID
+	begins := q.At.Sub(latest.At) <= suspectClose && ranFreely && !latest.ValuesUnknown && !relieves && !latest.raisesLimit()
+	return begins || nearsDeliveryTimeout(c) || slices.ContainsFunc(q.Held, func(h HeldCause) bool {
+		confirmed := latest.raisesLimit() && h.Seen.Sub(latest.At) <= suspectClose
+		return !h.Ended && !confirmed && h.Quota == c.Quota && h.User == throttle.About.User && h.ClientID == throttle.About.ClientID
 	})
 }
 
@@ -98,6 +95,13 @@ func followsThrottling(e *report.Errors, c report.ThrottledClient) bool {
 	return e.Error == "OUT_OF_ORDER_SEQUENCE_NUMBER" && timesOut && (c.ClientID == "" || c.ClientID == e.ClientID)
 }
 
+// expiredBehind matches the empty record sets that a throttled producer has just sent in place of expired batches.
+func expiredBehind(e *report.Errors, c report.ThrottledClient) bool {
+	// Errors have no principal, so they count against a user's quota only if that quota is known to delay records.
+	sameClient := c.ClientID != "" && c.ClientID == e.ClientID || c.ClientID == "" && nearsDeliveryTimeout(c)
+	return e.Cause.Kind == report.EmptyRecords && e.Ago <= lingerSeconds && sameClient && c.Quota != "consumer_byte_rate" && heldBack(c)
+}
+
 func (c Change) raisesLimit() bool {
 	before, err := strconv.ParseFloat(c.Old, 64)
 	after, _ := strconv.ParseFloat(c.New, 64)
@@ -108,6 +112,9 @@ func (c Change) raisesLimit() bool {
 func (q *inquiry) worseThrottle(a, b report.ThrottledClient) bool {
 	if q.throttleHarms(a) != q.throttleHarms(b) {
 		return q.throttleHarms(a)
+	}
+	if nearsDeliveryTimeout(a) != nearsDeliveryTimeout(b) {
+		return nearsDeliveryTimeout(a)
 	}
 	return a.DelayMs > b.DelayMs
 }

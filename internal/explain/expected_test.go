@@ -55,7 +55,7 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		free, held, changedAgo int
 		old                    string
 		delayMs                int64
-		overloadAgo, usual     int
+		overloadAgo, queued    int
 		alerts                 bool
 	}{
 		"a loader at its quota":        {free: 5, held: 600},
@@ -65,14 +65,13 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		"set for a running client":     {free: 20, held: 10, changedAgo: 15, alerts: true},
 		"set to relieve an overload":   {free: 20, held: 10, changedAgo: 15, overloadAgo: 10},
 		"set well after an overload":   {free: 20, held: 10, changedAgo: 15, overloadAgo: 200, alerts: true},
-		"a loader has ramped up":       {free: 300, held: 130, changedAgo: 2000},
-		"the client has grown":         {free: 3000, held: 130, changedAgo: 9000, alerts: true},
-		"lowered before its peak":      {free: 3000, held: 130, changedAgo: 2000, old: "1000", alerts: true},
-		"raised long before":           {free: 3000, held: 130, changedAgo: 9000, old: "10", alerts: true},
-		"a burst":                      {free: 3000, held: 60, changedAgo: 9000},
-		"its usual peak":               {free: 3000, held: 130, usual: 300, changedAgo: 9000},
-		"an unusual peak":              {free: 3000, held: 910, usual: 300, changedAgo: 9000, alerts: true},
-		"its incident has been ended":  {free: 3000, held: 700, changedAgo: 9000},
+		"a loader with a full buffer":  {free: 300, held: 900, queued: 400, changedAgo: 2000},
+		"a first peak":                 {free: 600_000, held: 130, changedAgo: 900_000},
+		"a long peak":                  {free: 600_000, held: 9000, queued: 89, changedAgo: 900_000},
+		"a peak after a restart":       {free: 700, held: 130, changedAgo: 9000},
+		"lowered before its peak":      {free: 3000, held: 130, changedAgo: 2000, old: "1000"},
+		"records are about to expire":  {free: 3000, held: 300, queued: 90, changedAgo: 9000, alerts: true},
+		"raised too little":            {free: 3000, held: 300, queued: 90, changedAgo: 30, old: "99", alerts: true},
 		"an overload stays relieved":   {free: 3000, held: 130, changedAgo: 135, overloadAgo: 130},
 		"a loader with large requests": {free: 3000, held: 600, delayMs: 12_000},
 		"requests time out":            {held: 6000, delayMs: 40_000, alerts: true},
@@ -80,7 +79,7 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		e := observedCluster()
 		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", Quota: "producer_byte_rate", Share: 0.9,
 			DelayMs: cmp.Or(c.delayMs, 2000),
-			History: &report.ThrottleHistory{FreeSeconds: c.free, HeldSeconds: c.held, UsualSeconds: c.usual}}}
+			History: &report.ThrottleHistory{FreeSeconds: c.free, HeldSeconds: c.held, QueuedSeconds: c.queued}}}
 		e.Others = []Change{{Kind: report.QuotaChanged, Setting: "producer_byte_rate", ClientID: "app", Old: c.old, New: "100",
 			At: (&inquiry{Evidence: e}).secondsAgo(c.changedAgo)}}
 		if c.overloadAgo > 0 {
@@ -107,12 +106,13 @@ func TestStarvationEndsOnlyByEvidence(t *testing.T) {
 		"after a restart":      {func(e *Evidence) { e.Nodes[1].ThrottledClients[0].History.HeldSeconds = 5 }, true},
 		"the quota is lowered": {changedTo("50"), true},
 		"the quota is raised":  {changedTo("101"), false},
+		"raised long before":   {func(e *Evidence) { changedTo("101")(e); e.Others[0].At = e.At.Add(-time.Hour) }, true},
 		"another client":       {func(e *Evidence) { e.Held[0].ClientID = "other" }, false},
 		"it hardly waits":      {func(e *Evidence) { e.Nodes[1].ThrottledClients[0].Share = 0.01 }, false},
 		"its next run":         {func(e *Evidence) { e.Held[0].Ended = true }, false},
 	} {
 		e := observedCluster()
-		e.Held = []HeldCause{{Code: CodeClientThrottled, Quota: "producer_byte_rate", ClientID: "app"}}
+		e.Held = []HeldCause{{Code: CodeClientThrottled, Seen: e.At, Quota: "producer_byte_rate", ClientID: "app"}}
 		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", ClientID: "app", Quota: "producer_byte_rate",
 			Share: 0.9, DelayMs: 2000, History: &report.ThrottleHistory{HeldSeconds: 86_400}}}
 		c.state(e)
@@ -135,6 +135,36 @@ func TestRetriesOfAStarvedProducerBelongToItsQuota(t *testing.T) {
 		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: c.client, ClientID: c.client, DelayMs: c.delayMs}}
 		if a := Explain(e, Scope{}); len(a.Findings) != c.findings || !alerts(a) {
 			t.Errorf("%+v: %s", c, lines(a.Findings))
+		}
+	}
+}
+
+func TestExpiredBatchesBelongToTheQuota(t *testing.T) {
+	for name, c := range map[string]struct {
+		throttled string // client ID, or "" for a user
+		cause     report.CauseKind
+		seconds   float64
+		harms     Code
+	}{
+		"one expired batch":      {"app", report.EmptyRecords, 0, CodeClientThrottled},
+		"many":                   {"app", report.EmptyRecords, 20, CodeClientThrottled},
+		"an invalid record":      {"app", report.OtherCause, 0, CodeClientRejected},
+		"one of another client":  {"other", report.EmptyRecords, 0, ""},
+		"one of an unknown user": {"", report.EmptyRecords, 0, ""},
+		"many of another client": {"other", report.EmptyRecords, 20, CodeClientRejected},
+	} {
+		e := observedCluster()
+		e.fails(1, "Produce", "INVALID_RECORD", "t", c.seconds).Cause.Kind = c.cause
+		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{User: "etl", ClientID: c.throttled, Quota: "producer_byte_rate",
+			Share: 0.9, DelayMs: 2000, History: &report.ThrottleHistory{}}}
+		var harms Code
+		for _, f := range Explain(e, Scope{}).Findings {
+			if f.AffectsClients {
+				harms += f.Code
+			}
+		}
+		if harms != c.harms {
+			t.Errorf("%s: %q affects clients, want %q", name, harms, c.harms)
 		}
 	}
 }

@@ -289,7 +289,11 @@ func (q *inquiry) slowGroupFinding(g report.SlowGroup) draft {
 		AffectsClients: float64(g.Lag) >= behindSeconds*g.Produced,
 		harm:           harm{topics: []string{g.Topic}}, began: q.secondsAgo(int(g.Seconds)),
 		Advice: "Add consumers, up to one per partition, or speed up their processing before retention deletes the records."}
-	if hot, found := q.hotPartitionBehind(g); found {
+	if q.isHeldByQuota(g) {
+		f.Cause, f.AffectsClients = Cause{Kind: BySetting, Resource: OnQuota}, f.AffectsClients && q.mayLoseRecords(g)
+		f.amend("its consumer_byte_rate quota holds it back")
+		f.Advice = "Unless the group catches up after a peak, raise that quota before retention deletes the records."
+	} else if hot, found := q.hotPartitionBehind(g); found {
 		f.Cause = Cause{Kind: MoreDemand, Resource: OnConsumer, Contributor: &Contributor{ByPartition, hot.String()}}
 		f.amend(fmt.Sprintf("partition %s receives most of its topic's records", hot))
 		f.Advice = "Only one member can consume that partition, so speed up its processing. " + hotPartitionAdvice

@@ -176,12 +176,18 @@ func checkClientQuotas(q *inquiry) {
 			About:    quotaSubject(h),
 			Evidence: map[string]any{"quota": h.Quota, "delayMs": h.DelayMs, "throttledShare": h.Share},
 			Advice:   "Raise the quota if the client needs more throughput. Throttling does not indicate a broker problem."}
-		if f.Starves {
+		if nearsDeliveryTimeout(h) {
+			f.amend("its records arrive " + About(float64(h.History.QueuedSeconds)) + " late")
+			f.Advice = "Raise the quota, or reduce the producer's load. Records that exceed its delivery.timeout.ms fail."
+		} else if f.Starves {
 			f.Advice += " If this rate is intended, raise the quota by any amount to end the incident."
 		}
 		retried := q.takeErrors(func(e *report.Errors) bool { return q.isSymptom(e) && followsThrottling(e, h) && !q.hasCause(e) })
 		if len(retried) > 0 {
 			f.attach(failedRequests, describeErrors(retried), false)
+		}
+		if expired := q.takeErrors(func(e *report.Errors) bool { return expiredBehind(e, h) }); len(expired) > 0 {
+			f.attach(failedRequests, describeErrors(expired)+", because their batches have expired in the producer", false)
 		}
 		q.add(f, nil)
 	}

@@ -56,6 +56,9 @@ func (q *inquiry) isSymptom(e *report.Errors) bool {
 	case failure:
 		return e.Ago <= recentSeconds
 	case rejection:
+		if e.Cause.Kind == report.EmptyRecords { // a few follow any delay, and no record was rejected
+			return isOngoing(e)
+		}
 		return e.Ago <= lingerSeconds
 	case connection:
 		if e.Active >= sustainedActive {

@@ -23,6 +23,8 @@ type Throttled struct {
 	DelayMs  int64   `json:"delayMs"`            // that each request waits, on average
 	Share    float64 `json:"share,omitempty"`    // of the recent time during which it was throttled, 0 to 1
 	Text     string  `json:"text"`
+
+	recordAge time.Duration
 }
 
 // shownThrottled bounds the list: names come from clients.
@@ -41,7 +43,7 @@ func (p *Parts) throttled(omitted report.Omitted) (out []Throttled) {
 		delayed := slices.DeleteFunc(m.Usage(math.MaxInt), func(u throttle.Usage) bool { return u.Delay <= 0 })
 		for _, u := range report.Keep(delayed, shownThrottled, omitted, report.ListThrottled) {
 			out = append(out, Throttled{Quota: u.Kind.String(), User: u.Owner.User, ClientID: u.Owner.ClientID, Limit: u.Limit,
-				Rate: u.Rate, DelayMs: u.Delay.Milliseconds(), Share: u.Share, Text: throttleMessage(u)})
+				Rate: u.Rate, DelayMs: u.Delay.Milliseconds(), Share: u.Share, Text: throttleMessage(u), recordAge: u.RecordAge})
 		}
 	}
 	return out
@@ -50,7 +52,7 @@ func (p *Parts) throttled(omitted report.Omitted) (out []Throttled) {
 func (c *Collector) throttledClients(parts *Parts, omitted report.Omitted) (out []report.ThrottledClient) {
 	for _, t := range parts.throttled(omitted) {
 		h := report.ThrottledClient{Client: t.User, Quota: t.Quota, DelayMs: t.DelayMs, Share: t.Share, Text: t.Text,
-			User: t.User, ClientID: t.ClientID}
+			User: t.User, ClientID: t.ClientID, RecordAge: t.recordAge}
 		if t.ClientID != "" {
 			h.Client = strings.TrimSpace(h.Client + " " + t.ClientID)
 		}

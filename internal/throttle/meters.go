@@ -49,6 +49,7 @@ type counter struct {
 	delays quota.Rate // throttle time in milliseconds
 	times  quota.Rate // number of throttles
 	paused quota.Rate // throttle time in milliseconds, without overlaps
+	ages   recordAges
 }
 
 // The capacity bounds the memory, at some 500 bytes for each counter. // invariant 2

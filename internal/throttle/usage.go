@@ -17,6 +17,7 @@ type Usage struct {
 	Delay       time.Duration // average throttle time; 0 if not throttled
 	Share       float64       // of the window during which the owner was throttled, 0 to 1
 	Waits       time.Duration // remaining throttle time
+	RecordAge   time.Duration // on arrival, of the newest batch in the latest throttled Produce requests
 }
 
 // Usage lists up to most owners: throttled ones first, then those closest to their quota.
@@ -54,6 +55,7 @@ func (n *counter) usage(key counted, w quota.Window, now quota.Time) Usage {
 		u.Delay = millis(quota.Time(n.delays.PerSecond(w, now) / times))
 	}
 	u.Share = min(1, n.paused.PerSecond(w, now)/1000)
+	u.RecordAge = n.ages.lowest()
 	if u.Waits > 0 {
 		u.Delay = max(u.Delay, u.Waits) // throttled before the window began
 	}

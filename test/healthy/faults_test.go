@@ -64,8 +64,7 @@ var faults = []fault{
 	{name: "abandoned-transaction", layout: three, cause: "TRANSACTION_OPEN client importer", begin: abandonTransaction},
 	{name: "low-quota", layout: three, cause: "CLIENT_THROTTLED client checkout", begin: setQuota(1024), end: setQuota(1 << 20)},
 	{name: "outgrown-quota", layout: three, cause: "CLIENT_THROTTLED client checkout",
-		prepare: func(s *stage) { setQuota(6000)(s); s.deliveryTimeout = time.Hour }, // an expired batch is a known issue
-		begin:   outgrowQuota, end: setQuota(6001)},
+		prepare: setQuota(6000), begin: outgrowQuota, end: setQuota(1 << 20)},
 	{name: "oversized-records", layout: three, cause: "CLIENT_REJECTED client checkout.* MESSAGE_TOO_LARGE",
 		prepare: func(s *stage) { s.batchBytes = 4 << 20 }, begin: behave(workload{oversized: true})},
 	{name: "lost-quorum", layout: virtual.Layout{Nodes: 6, Dedicated: true}, cause: "NO_CONTROLLER controller 2,3", restartFirst: true,
@@ -122,19 +121,13 @@ func abandonTransaction(s *stage) {
 	s.send(cl, records(0, 30))
 }
 
-// outgrowQuota triples the traffic of an established client, for longer than a burst.
+// outgrowQuota triples the traffic of an established client, until its records are about to expire.
 func outgrowQuota(s *stage) {
 	s.Pass(8 * time.Minute)
 	s.workload.Store(&workload{recordBytes: 900})
-	s.Pass(2 * time.Minute)
+	s.Pass(5 * time.Minute)
 }
 
 func setQuota(bytesPerSecond float64) func(*stage) {
-	return func(s *stage) {
-		results, err := s.admin.AlterClientQuotas(s.ctx, []kadm.AlterClientQuotaEntry{{
-			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("checkout")}},
-			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: bytesPerSecond}}}})
-		s.Must(err)
-		s.Must(results[0].Err)
-	}
+	return func(s *stage) { s.named("checkout").setQuota("producer_byte_rate", bytesPerSecond) }
 }

@@ -29,10 +29,9 @@ type stage struct {
 	stopConsumers context.CancelFunc
 
 	// These are read when the clients start.
-	consumers       int
-	staticMembers   bool
-	batchBytes      int32
-	deliveryTimeout time.Duration
+	consumers     int
+	staticMembers bool
+	batchBytes    int32
 }
 
 func (s *stage) startClients() {
@@ -52,8 +51,7 @@ func (s *stage) startClients() {
 
 // produceOrders sends 30 records a second, whether or not earlier ones have succeeded.
 func (s *stage) produceOrders() {
-	cl := s.client(kgo.ClientID("checkout"), kgo.RecordDeliveryTimeout(cmp.Or(s.deliveryTimeout, 2*time.Minute)),
-		kgo.ProducerBatchMaxBytes(s.batchBytes))
+	cl := s.client(kgo.ClientID("checkout"), kgo.RecordDeliveryTimeout(2*time.Minute), kgo.ProducerBatchMaxBytes(s.batchBytes))
 	oversized := make([]byte, 1_200_000)
 	s.repeat(time.Second, func(i int) {
 		w := s.workload.Load()

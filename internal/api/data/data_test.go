@@ -41,6 +41,7 @@ type dataNode struct {
 	opts  Options
 
 	meters *throttle.Meters
+	stats  *server.Stats
 }
 
 func (n *dataNode) Image() *metadata.Image { return n.img.Load() }
@@ -66,7 +67,7 @@ func newDataNode(t *testing.T, isr ...model.BrokerID) *dataNode {
 
 func newDataNodeWith(t *testing.T, change func(*Options), isr ...model.BrokerID) *dataNode {
 	n := &dataNode{t: t, parts: map[model.TopicPartition]*partition.Partition{},
-		meters: throttle.New(quota.Window{Samples: 11, Length: 1000})}
+		meters: throttle.New(quota.Window{Samples: 11, Length: 1000}), stats: server.NewStats()}
 	n.img.Store(metadata.Empty())
 	for id := model.BrokerID(1); id <= 3; id++ {
 		n.Image().Brokers[id] = &metadata.Broker{
@@ -95,7 +96,7 @@ func newDataNodeWith(t *testing.T, change func(*Options), isr ...model.BrokerID)
 	h := api.New(api.Options{Meters: n.meters, Authorizer: n.authorizer})
 	Register(h, n.opts)
 	api.RegisterApiVersions(h, func() api.Features { return api.Features{} })
-	srv, err := server.Listen(server.Config{Listener: "PLAINTEXT", Address: "127.0.0.1:0"}, h)
+	srv, err := server.Listen(server.Config{Listener: "PLAINTEXT", Address: "127.0.0.1:0", Stats: n.stats}, h)
 	if err != nil {
 		t.Fatal(err)
 	}

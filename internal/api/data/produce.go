@@ -49,6 +49,7 @@ type produced struct {
 	a     *produceAPI
 	req   *server.Request
 	all   bool // acks=all
+	empty bool // a partition has an empty record set
 	hints hints
 	resp  wire.ProduceResponse
 	waits []awaited
@@ -90,6 +91,9 @@ func (a *produceAPI) handle(c *api.Call) {
 	d.gathering.note(op, req.TransactionID != nil)
 	later := op.appendAll(c, d, req)
 	op.resp.ThrottleMillis = c.QuotaMeter.RecordProduce(c.Req.Size(), req.Acks != 0)
+	if op.resp.ThrottleMillis > 0 {
+		recordNewestBatch(c.QuotaMeter, req)
+	}
 	req.Trim()
 	switch {
 	case later:
@@ -101,6 +105,21 @@ func (a *produceAPI) handle(c *api.Call) {
 		op.release()
 	default:
 		op.settle(d)
+	}
+}
+
+// recordNewestBatch lets diagnosis see how long records queue in a throttled producer.
+func recordNewestBatch(m *api.QuotaMeter, req *wire.ProduceRequest) {
+	var newest int64
+	for i := range req.Topics {
+		for _, p := range req.Topics[i].Partitions {
+			if len(p.Records) >= record.HeaderSize {
+				newest = max(newest, record.Batch(p.Records).BaseTimestamp())
+			}
+		}
+	}
+	if newest > 0 {
+		m.RecordBatchTime(time.UnixMilli(newest))
 	}
 }
 
@@ -177,6 +196,7 @@ func (op *produced) appendAll(c *api.Call, d *drain, req *wire.ProduceRequest) (
 				clientID: clientID, denied: denied,
 			}
 			res.Partitions[k].Index = in.index
+			op.empty = op.empty || len(in.records) == 0
 			topic, p, err := op.find(c.Header.Version, req.Acks, in)
 			if err == nil {
 				op.a.holdEarly(c, topic, arrival{p: p, epoch: model.NoLeaderEpoch, write: true})
@@ -419,6 +439,8 @@ func (op *produced) reply() {
 					if ms := p.RecordErrors[0].Timestamp; ms != nil {
 						cause = report.Cause{Kind: report.BadTimestamp, TimestampMs: *ms}
 					}
+				} else if op.empty && p.Error == kerr.InvalidRecord.Code {
+					cause.Kind = report.EmptyRecords
 				}
 				op.req.FailedWith(p.Error, api.TopicLabel(op.resp.Topics[i].Name, op.resp.Topics[i].ID), why, cause)
 			}

@@ -4,8 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quota"
+	"tidemark/internal/record"
 	"tidemark/internal/throttle"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,6 +35,28 @@ func TestProduceIsAnsweredAndTheNextOneWaits(t *testing.T) {
 	}
 	if call[*kmsg.ProduceResponse](t, c, produceReq(1, 5000, 0, oneBatch("x")), 13); time.Since(begun) < 100*time.Millisecond {
 		t.Error("the next request didn't wait")
+	}
+}
+
+func TestThrottledProduceRecordsItsAge(t *testing.T) {
+	n := newDataNode(t, 1, 2)
+	limited(n.meters, map[string]float64{"producer_byte_rate": 1000})
+	var b record.Builder
+	b.Add(time.Now().Add(-24*time.Hour).UnixMilli(), nil, make([]byte, 12_000))
+	produce(t, n.dial(), 1, 0, b.Build())
+	if age := n.meters.Usage(1)[0].RecordAge; age.Round(time.Hour) != 24*time.Hour {
+		t.Errorf("the age is %v", age)
+	}
+}
+
+func TestEmptyRecordSetIsClassified(t *testing.T) {
+	for want, records := range map[report.CauseKind][]byte{report.EmptyRecords: nil, report.OtherCause: oneBatch("x")[:20]} {
+		n := newDataNode(t, 1, 2)
+		began := time.Now()
+		produce(t, n.dial(), 1, 0, records)
+		if got := n.stats.Failures(began); len(got) != 1 || got[0].Cause.Kind != want {
+			t.Errorf("%+v, want %s", got, want)
+		}
 	}
 }
 

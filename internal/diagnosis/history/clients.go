@@ -45,16 +45,13 @@ func ownerOf(c report.ThrottledClient) quotaOwner {
 
 type heldPeriod struct {
 	activity
-	free  time.Duration
-	steps int           // in which it was held back
-	usual time.Duration // the longest earlier period
+	free     time.Duration
+	firstAge time.Duration // of its records; it includes clock skew and the usual delay of event times
 }
 
 const (
 	// activeGap ends a client's activity, or the period in which it is held back.
 	activeGap = time.Minute
-	// heldMemory lets a daily job be compared with its previous run.
-	heldMemory = 26 * time.Hour
 	// emptyFetchBytes is what the responses without records may add up to in a Step.
 	emptyFetchBytes = 8 << 10
 	// clientsMax bounds each map.
@@ -69,11 +66,7 @@ func (h *Clients) Add(flows map[report.Flow]float64, throttled []report.Throttle
 		h.active, h.held = map[report.Flow]presence{}, map[quotaOwner]heldPeriod{}
 	}
 	maps.DeleteFunc(h.active, func(_ report.Flow, a presence) bool { return now.Sub(a.last) > activeGap })
-	memory := heldMemory
-	if len(h.held) == clientsMax { // as with random client IDs
-		memory = activeGap
-	}
-	maps.DeleteFunc(h.held, func(_ quotaOwner, p heldPeriod) bool { return now.Sub(p.last) > memory })
+	maps.DeleteFunc(h.held, func(_ quotaOwner, p heldPeriod) bool { return now.Sub(p.last) > activeGap })
 	for flow, bytes := range flows {
 		if a, known := h.active[flow]; known || len(h.active) < clientsMax {
 			h.active[flow] = a.next(flow.Kind != report.Consumed || bytes > emptyFetchBytes, now)
@@ -85,11 +78,10 @@ func (h *Clients) Add(flows map[report.Flow]float64, throttled []report.Throttle
 		if c.Share < report.BlockingShare || !known && len(h.held) == clientsMax {
 			continue
 		}
-		if now.Sub(p.last) > activeGap {
-			p.usual = max(p.usual, p.last.Sub(p.since))
-			p.since, p.free, p.steps = now, h.activeForLocked(owner, now), 0
+		if !known {
+			p.since, p.free, p.firstAge = now, h.activeForLocked(owner, now), c.RecordAge
 		}
-		p.last, p.steps = now, p.steps+1
+		p.last = now
 		h.held[owner] = p
 	}
 }
@@ -113,16 +105,16 @@ func (h *Clients) activeForLocked(owner quotaOwner, now time.Time) (longest time
 func (h *Clients) Throttling(c report.ThrottledClient, now time.Time) *report.ThrottleHistory {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := h.held[ownerOf(c)]
-	if now.Sub(p.last) > activeGap {
+	p, known := h.held[ownerOf(c)]
+	if !known {
 		return &report.ThrottleHistory{}
 	}
 	held := now.Sub(p.since)
-	if mostlyFree := 2*time.Duration(p.steps)*Step < held; mostlyFree { // short, frequent bursts are its rhythm
-		p.usual = max(p.usual, held)
+	out := &report.ThrottleHistory{HeldSeconds: int(held.Seconds()), FreeSeconds: int(p.free.Seconds())}
+	if c.RecordAge <= held+activeGap { // older records are a backfill
+		out.QueuedSeconds = int(max(0, c.RecordAge-max(0, p.firstAge)).Seconds())
 	}
-	return &report.ThrottleHistory{HeldSeconds: int(held.Seconds()), FreeSeconds: int(p.free.Seconds()),
-		UsualSeconds: int(p.usual.Seconds())}
+	return out
 }
 
 // Fetchers returns report.Observations.Fetchers.

@@ -117,7 +117,7 @@ func (l *laggingOffset) addTo(g report.SlowGroup, partitions int) report.SlowGro
 	g.ProducedBefore += cmp.Or(l.keptUpWith, produced)
 	seconds := l.noticed.Sub(l.from.at).Seconds()
 	if cmp.Or(cmp.Compare(seconds, g.Seconds), cmp.Compare(g.Topic, l.Partition.Topic)) > 0 {
-		g.Topic, g.Seconds = l.Partition.Topic, seconds
+		g.Topic, g.Seconds, g.ClientID = l.Partition.Topic, seconds, clipName(l.Owner.ID)
 	}
 	if host := consumerOf(l.Position).host; host != "" && !slices.Contains(g.Hosts, host) {
 		g.Hosts = append(g.Hosts, host)

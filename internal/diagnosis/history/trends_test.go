@@ -126,9 +126,9 @@ func TestFallingBehind(t *testing.T) {
 		lags []int64 // at surveys between which the group consumes 100 records
 		want string
 	}{
-		"a slow consumer":           {[]int64{50, 450, 850, 1250}, "[{g 1 1250 10 50 50 [a]  30}]"},
-		"after keeping up":          {[]int64{50, 50, 450, 850, 1250}, "[{g 1 1250 10 50 10 [a]  30}]"},
-		"after a hesitation":        {[]int64{50, 50, 2450, 2450, 2850, 3250, 3650}, "[{g 1 3650 10 50 10 [a]  30}]"},
+		"a slow consumer":           {[]int64{50, 450, 850, 1250}, "[{g 1 1250 10 50 50 [a]  30 app}]"},
+		"after keeping up":          {[]int64{50, 50, 450, 850, 1250}, "[{g 1 1250 10 50 10 [a]  30 app}]"},
+		"after a hesitation":        {[]int64{50, 50, 2450, 2450, 2850, 3250, 3650}, "[{g 1 3650 10 50 10 [a]  30 app}]"},
 		"the timing of its commits": {[]int64{10, 20, 30, 40, 50}, "[]"},
 		"a burst after a stall":     {[]int64{10, 20, 30, 400}, "[]"},
 		"catching up again":         {[]int64{50, 450, 850, 1250, 1200}, "[]"},
@@ -136,7 +136,7 @@ func TestFallingBehind(t *testing.T) {
 		var h GroupLag
 		for i, lag := range c.lags {
 			offset := model.Offset(100 * i)
-			h.Add([]group.Position{{Group: "g", Offset: offset, Owner: &group.Client{Host: "/a"}}},
+			h.Add([]group.Position{{Group: "g", Offset: offset, Owner: &group.Client{ID: "app", Host: "/a"}}},
 				HighWatermarks{{}: offset + model.Offset(lag)}, time.Unix(int64(10*i+1), 0))
 		}
 		if got := fmt.Sprint(h.Slow()); got != c.want {

@@ -39,6 +39,7 @@ const (
 const (
 	FileError     CauseKind = "file"
 	BadTimestamp  CauseKind = "timestamp"      // a record's timestamp is far from the broker's time
+	EmptyRecords  CauseKind = "empty-records"  // franz-go sends them in place of an expired or cancelled batch
 	NoCoordinator CauseKind = "no-coordinator" // the coordinator's topic is missing or unavailable
 	LeaderQuota   CauseKind = "leader-quota"   // leader.replication.throttled.rate holds a follower back
 	OtherCause    CauseKind = "other"

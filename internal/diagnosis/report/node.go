@@ -157,6 +157,8 @@ type ThrottledClient struct {
 	// User and ClientID are the parts of Client.
 	User     string `json:"user,omitempty"`
 	ClientID string `json:"clientId,omitempty"`
+	// RecordAge is the input for History.QueuedSeconds.
+	RecordAge time.Duration `json:"-"`
 	// History is nil in the reports of releases up to 0.5.
 	History *ThrottleHistory `json:"history,omitempty"`
 }
@@ -169,8 +171,8 @@ type ThrottleHistory struct {
 	// HeldSeconds is the time since the quota first held the client back, and FreeSeconds how long it had run until then.
 	HeldSeconds int `json:"heldSeconds"`
 	FreeSeconds int `json:"freeSeconds"`
-	// UsualSeconds is the longest of its earlier periods at the quota.
-	UsualSeconds int `json:"usualSeconds,omitempty"`
+	// QueuedSeconds is how much older a producer's records are on arrival than when the quota first held it back.
+	QueuedSeconds int `json:"queuedSeconds,omitempty"`
 }
 
 // Leaderless is a replica of an offline partition.

@@ -315,6 +315,8 @@ type SlowGroup struct {
 	// Topic is that of the partition whose lag has grown for the longest time, Seconds.
 	Topic   string  `json:"topic,omitempty"`
 	Seconds float64 `json:"seconds,omitempty"`
+	// ClientID is that of the member that owns that partition.
+	ClientID string `json:"clientId,omitempty"`
 }
 
 // DiskActivity is the recent I/O in one log or metadata directory.
