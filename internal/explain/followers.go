@@ -254,7 +254,7 @@ type route struct{ leader, follower model.BrokerID }
 func (s *symptom) route() route { return route{s.p.Leader, s.replica} }
 
 // typicalSymptoms has a symptom with the most common cause on each route. It stands in for the partitions that the leader has
-// not reported, because its report was full or its metadata is newer.
+// not reported, because its report was full or, in a rebuild, because they have just rejoined.
 func (q *inquiry) typicalSymptoms() map[route]*symptom {
 	type key struct {
 		route route
@@ -263,6 +263,9 @@ func (q *inquiry) typicalSymptoms() map[route]*symptom {
 	typical, counts := map[route]*symptom{}, map[key]int{}
 	for _, s := range q.symptoms {
 		if s.claimed || s.reported == nil || s.reported.InSync {
+			continue
+		}
+		if q.Nodes[s.p.Leader].BehindMore == 0 && !q.isRebuilding(s) {
 			continue
 		}
 		k := key{s.route(), s.cause()}
@@ -277,11 +280,14 @@ func (q *inquiry) typicalSymptoms() map[route]*symptom {
 func (b findingTemplate) finding(who party, of []*symptom) draft {
 	f := draft{Code: b.code, Culprit: who, Advice: b.advice, Never: b.never, Evidence: map[string]any{},
 		Cause: Cause{Resource: b.waitsFor}, harm: harm{followersReported: true}}
-	if b.code == CodeFlapping && !slices.ContainsFunc(of, func(s *symptom) bool { return !s.reported.InSync }) {
+	if b.code == CodeFlapping && !slices.ContainsFunc(of, func(s *symptom) bool { return s.reported == nil || !s.reported.InSync }) {
 		f.Severity = Note // it may have been restarted twice
 	}
 	if !slices.ContainsFunc(of, func(s *symptom) bool { return !s.followsElection() }) {
 		f.Severity = Note
+	}
+	if b.code == CodeCatchingUp && slices.ContainsFunc(of, func(s *symptom) bool { return s.hasCause(replicastate.CauseOverwhelmed) }) {
+		f.Advice += " If the disks and the network have spare capacity, raising num.replica.fetchers shortens the wait."
 	}
 	var lag, bytes int64
 	var example *report.Follower

@@ -32,14 +32,17 @@ func (q *inquiry) followsRestart(s *symptom) bool {
 	return s.hasCause(replicastate.CauseNeverFetched, replicastate.CauseEpochMismatch, replicastate.CauseFetchStopped,
 		replicastate.CauseNotAdvancing, replicastate.CauseOverwhelmed, replicastate.CauseSlowerThanLeader,
 		replicastate.CauseISRUpdatePending) &&
-		q.isRebuilding(s) && followerCause(s.reported).Kind == "" && (q.hasJustStarted(s.replica) || q.gainsOn(s.p.Leader, s.replica))
+		q.isRebuilding(s) && followerCause(s.reported).Kind == "" && (q.hasJustStarted(s.replica) || q.awaitsTurn(s))
 }
 
-// gainsOn reports whether a follower's total backlog on a leader shrinks.
-func (q *inquiry) gainsOn(leader, follower model.BrokerID) bool {
-	return slices.ContainsFunc(q.Nodes[leader].Copies, func(c report.Copy) bool {
+// awaitsTurn reports whether the follower's total backlog on this leader shrinks, and the partition shows no other fault.
+func (q *inquiry) awaitsTurn(s *symptom) bool {
+	if s.hasCause(replicastate.CauseEpochMismatch) || slices.Contains(s.reported.Causes, replicastate.CauseSlowDiskFollower) {
+		return false
+	}
+	return slices.ContainsFunc(q.Nodes[s.p.Leader].Copies, func(c report.Copy) bool {
 		gain, _ := gainOf(&c)
-		return c.To == follower && gain >= max(rebuildRateMin, breakEven*c.Written)
+		return c.To == s.replica && gain >= max(rebuildRateMin, breakEven*c.Written)
 	})
 }
 
@@ -107,6 +110,11 @@ func (q *inquiry) rebuildBehind(f *draft) model.BrokerID {
 // rebuildThatOverloads returns the broker whose rebuild one of the overloaded brokers sends or receives, or NoBroker.
 func (q *inquiry) rebuildThatOverloads(overloads []overload) model.BrokerID {
 	for _, o := range overloads {
+		flow, _ := largestFlow(q.Nodes[o.broker].Load.Flows, o.onset)
+		moves := func(p Placed) bool { return p.TP.Topic == flow.Topic && len(p.Adding) > 0 }
+		if flow.Kind != report.Copied || q.outrunsReplication(flow) || slices.ContainsFunc(q.partitions, moves) {
+			return model.NoBroker
+		}
 		if id, loaded := q.rebuilds.into[o.broker]; loaded {
 			return id
 		}

@@ -12,9 +12,9 @@ import (
 // Broker 3 restarted ten minutes ago, and copies more partitions from broker 1 than fit into a response or a report.
 func TestLargeRebuildStaysTheCause(t *testing.T) {
 	const rebuild = "CATCHING_UP broker 3"
-	copies := func(kBPerSecond int64, cause replicastate.Cause) func(*Evidence) {
+	copies := func(kBPerSecond int64, causes ...replicastate.Cause) func(*Evidence) {
 		return func(e *Evidence) {
-			e.copiesTo(3, kBPerSecond, 0, cause)
+			e.copiesTo(3, kBPerSecond, 0, causes...)
 			e.Lacking[model.TopicPartition{Topic: "t"}] = e.At.Add(-time.Hour)
 		}
 	}
@@ -22,6 +22,7 @@ func TestLargeRebuildStaysTheCause(t *testing.T) {
 		"partitions await their turn":  {copies(9000, replicastate.CauseOverwhelmed), rebuild},
 		"partitions await their reset": {copies(9000, replicastate.CauseNeverFetched), rebuild},
 		"the copy stops":               {copies(0, replicastate.CauseFetchStopped), "REPLICAS_BEHIND broker 3"},
+		"fetches are rejected":         {copies(9000, replicastate.CauseEpochMismatch), "REPLICAS_BEHIND broker 3"},
 		"appends fail":                 {copies(9000, replicastate.CauseAppendFailed), "APPEND_FAILED broker 3"},
 		"it fell behind while running": {func(e *Evidence) { e.copiesTo(3, 9000, 0, replicastate.CauseNotAdvancing) },
 			"REPLICAS_BEHIND broker 3"},
@@ -32,6 +33,12 @@ func TestLargeRebuildStaysTheCause(t *testing.T) {
 			e.waits(2, 1, "append")
 			e.carries(1, 300, 9300, flow(report.Copied, "t", 9000, 22))
 		}, rebuild + ": demand disk move t"},
+		"a reassignment loads it": {func(e *Evidence) {
+			copies(9000, replicastate.CauseBacklog)(e)
+			e.waits(2, 1, "append")
+			e.carries(1, 300, 9300, flow(report.Copied, "t", 9000, 22))
+			part(e, "t", 2).Adding = []model.BrokerID{2}
+		}, rebuild + "; OVERLOAD topic t: demand disk move t"},
 	}.check(t, func(e *Evidence) {
 		e.Nodes[3].Started = e.At.Add(-10 * time.Minute)
 		omitted := part(e, "t", 1)

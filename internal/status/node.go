@@ -131,7 +131,7 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 	out.SlowWrites, out.Missed = parts.Broker.Slow.Since(now.Add(-slowWriteWindow)), parts.Broker.Missed.Recent(now)
 	out.Copies, out.Waits = c.copies(parts.image(), out.Behind), waits(acks)
 	if more := len(out.Behind) - report.MaxBehind; more > 0 { // Copies covers them all
-		out.Behind, out.BehindMore = out.Behind[:report.MaxBehind], more
+		out.Behind, out.BehindMore = slices.Clone(out.Behind[:report.MaxBehind]), more
 	}
 	out.Blocked = history.Blocked(parts.Broker.Groups.BlockedRebalances(), now)
 	out.Stalled = c.groupLag.Stalled(parts.Broker.committed, now)
