@@ -97,6 +97,7 @@ func run(t *testing.T, fn func(r *rig)) {
 		r := &rig{T: t, log: newLog(), probes: map[string]error{}, ends: map[string]time.Time{}}
 		core := controller.DefaultConfig()
 		core.NodeID, core.ClusterID = 1, "c"
+		core.AdmitMaintenance = func(controller.MaintenanceRequest) controller.Result { return controller.Result{} }
 		r.c = New(Config{
 			Core: core, Quorum: r.log, QueueMax: 4,
 			Probe: func(ctx context.Context, e metadata.Endpoint) error {

@@ -50,7 +50,7 @@ func (c *Controller) Submit(ctx context.Context, req any) (resp any, err error) 
 				set.add(op.Name, op.Value)
 			}
 		}
-		r.Observed, err = c.observe(ctx, set.intent)
+		return c.alterConfigs(ctx, r, set.intent, &r.Observed, r.ValidateOnly)
 	case *controller.AlterConfigs:
 		set := c.newConfigSet()
 		for _, res := range r.Resources {
@@ -58,12 +58,31 @@ func (c *Controller) Submit(ctx context.Context, req any) (resp any, err error) 
 				set.add(e.Name, e.Value)
 			}
 		}
-		r.Observed, err = c.observe(ctx, set.intent)
+		return c.alterConfigs(ctx, r, set.intent, &r.Observed, r.ValidateOnly)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return c.enqueue(ctx, req)
+}
+
+// alterConfigs fills in the request's observations and submits it. Clients stop a node as soon as maintenance mode
+// is granted, so that response waits until the leaderships have moved.
+func (c *Controller) alterConfigs(ctx context.Context, req any, in *placement.Intent, observed *controller.Observations,
+	validateOnly bool) (resp any, err error) {
+	arrived := c.now()
+	if *observed, err = c.observe(ctx, in); err != nil {
+		return nil, err
+	}
+	if resp, err = c.enqueue(ctx, req); err != nil || validateOnly || len(in.Maintenance) == 0 {
+		return resp, err
+	}
+	if slices.ContainsFunc(resp.(*controller.AlterConfigsResponse).Resources, func(r controller.Result) bool { return !r.Failed() }) {
+		if err := c.awaitWaves(ctx, arrived); err != nil {
+			return nil, err
+		}
+	}
+	return resp, nil
 }
 
 // isVoter queries the quorum if the metadata lists no voters, as at kraft.version 0.

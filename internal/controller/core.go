@@ -214,6 +214,8 @@ func (c *Core) dispatch(t *step, req any) (any, error) {
 		return c.decideElectLeaders(t, r), nil
 	case *LogReportsPending:
 		return c.decideLogReportsPending(t), nil
+	case *WavesPending:
+		return c.decideWavesPending(r), nil
 	case *AllocateProducerIDs:
 		return c.decideAllocateProducerIDs(t, r), nil
 	case *AssignReplicasToDirs:

@@ -17,6 +17,18 @@ const (
 	WaveInterval = handover.Deadline / 2
 )
 
+// WavesPending asks whether a demoted broker may lose further leaderships in a later wave. The response is a bool.
+type WavesPending struct {
+	SkipPause bool // makes that wave due now
+}
+
+func (c *Core) decideWavesPending(r *WavesPending) bool {
+	if c.outranked && r.SkipPause {
+		c.nextWave = c.now
+	}
+	return c.outranked
+}
+
 // scheduleWave follows a full wave. It never postpones a scheduled one, which repeated requests could otherwise starve.
 func (c *Core) scheduleWave() {
 	if c.waveDue() {

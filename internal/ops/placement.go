@@ -253,20 +253,6 @@ func (a *Admin) Brokers(ctx context.Context) ([]Broker, error) {
 	return list, err
 }
 
-// MovableLeaderships counts the partitions that these brokers lead while another replica is in the ISR.
-func (a *Admin) MovableLeaderships(ctx context.Context, ids []model.BrokerID) (n int, err error) {
-	img := metadata.Empty()
-	err = a.AddTopics(ctx, img)
-	for _, t := range img.Topics.ByID {
-		for _, p := range t.Partitions {
-			if slices.Contains(ids, p.Leader) && len(p.ISR) > 1 {
-				n++
-			}
-		}
-	}
-	return n, err
-}
-
 // InSync counts a broker's replicas, and those of them that are in the ISR while it is online.
 func (a *Admin) InSync(ctx context.Context, id model.BrokerID) (inSync, replicas int, err error) {
 	img := metadata.Empty()

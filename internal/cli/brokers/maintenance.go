@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -91,7 +89,7 @@ func (m *maintenance) planEnable(ctx context.Context, admin *ops.Admin) (p chang
 			admin.WriteIntent(ctx, intent, true)
 	}
 	p = change.Plan{Print: change.Line("Requesting maintenance mode for " + nodes + "."), Done: "It is now safe to stop " + nodes + "."}
-	request := func() error {
+	p.Apply = func() error {
 		if !m.wait.Wait {
 			return admin.WriteIntent(ctx, intent, false)
 		}
@@ -112,36 +110,7 @@ func (m *maintenance) planEnable(ctx context.Context, admin *ops.Admin) (p chang
 		}
 		return err
 	}
-	p.Apply = func() error {
-		err := request()
-		if err == nil {
-			awaitWaves(ctx, func(ctx context.Context) (int, error) { return admin.MovableLeaderships(ctx, m.ids) })
-		}
-		return err
-	}
 	return p, nil
-}
-
-const (
-	wavePoll     = 250 * time.Millisecond
-	wavePatience = 2 * time.Second
-)
-
-// awaitWaves waits while the number of leaderships falls; the controller responds after the first wave. It cannot fail:
-// the mode is granted, some leaderships may have no successor, and a graceful shutdown moves the rest.
-func awaitWaves(ctx context.Context, leaderships func(context.Context) (int, error)) {
-	for fewest, fell := math.MaxInt, time.Now(); time.Since(fell) < wavePatience; {
-		attempt, cancel := context.WithTimeout(ctx, wavePatience)
-		n, err := leaderships(attempt)
-		cancel()
-		if err != nil || n == 0 {
-			return
-		}
-		if n < fewest {
-			fewest, fell = n, time.Now()
-		}
-		<-time.After(wavePoll)
-	}
 }
 
 func (m *maintenance) planDisable(ctx context.Context, admin *ops.Admin) (change.Plan, error) {
