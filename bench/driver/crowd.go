@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -18,27 +20,45 @@ import (
 const (
 	crowdFetchWait = 2 * time.Second
 	crowdTimeout   = 30 * time.Second
+	// JavaSetupTimeout is the default of socket.connection.setup.timeout.ms, after which the Java client abandons its
+	// first attempt to connect and authenticate. A Crowd only counts such connections.
+	JavaSetupTimeout = 10 * time.Second
 )
 
 // Crowd is many authenticated connections to one broker. Each reconnects within a second of a failure.
 type Crowd struct {
 	size          int64
 	consumers     int
-	retried       atomic.Int64
+	slow          atomic.Int64
 	authenticated atomic.Int64
 	fetchedBytes  atomic.Int64
 	lastErr       atomic.Pointer[error]
 	stop          context.CancelFunc
 	clients       sync.WaitGroup
 
+	mu struct {
+		sync.Mutex
+		retries map[string]int // clients, by why their first connection ended
+	}
+
 	probe     sync.Mutex
 	listening time.Time // when a probe last connected
 }
 
-// StartCrowd opens the connections. The first consumers of them each read the end of one partition; the others are idle.
+// StartCrowd opens the connections within a second of its return.
+// The first consumers of them each read the end of one partition; the others are idle.
 func StartCrowd(ctx context.Context, addr string, connections, consumers int, topics []Topic) *Crowd {
 	c := &Crowd{size: int64(connections), consumers: consumers}
+	c.mu.retries = map[string]int{}
 	ctx, c.stop = context.WithCancel(ctx)
+	backOff := func() {
+		select {
+		case <-ctx.Done():
+		case <-time.After(rand.N(time.Second)):
+		}
+	}
+	var prepared sync.WaitGroup
+	prepared.Add(connections)
 	for i := range connections {
 		use := func(conn *Conn) error {
 			_ = conn.c.SetDeadline(time.Time{})
@@ -49,35 +69,43 @@ func StartCrowd(ctx context.Context, addr string, connections, consumers int, to
 			use = func(conn *Conn) error { return c.consume(conn, t.Name, int32(i/len(topics)%t.Partitions)) }
 		}
 		c.clients.Go(func() {
-			for attempt := 0; ; attempt++ {
-				select {
-				case <-ctx.Done():
-					return
-				case <-time.After(rand.N(time.Second)):
-					if attempt == 1 {
-						c.retried.Add(1)
-					}
-					c.lastErr.Store(new(c.connect(ctx, addr, use)))
-				}
+			err := c.connect(ctx, addr, func() { prepared.Done(); prepared.Wait(); backOff() }, use)
+			c.recordRetry(err)
+			for ctx.Err() == nil {
+				c.lastErr.Store(new(err))
+				err = c.connect(ctx, addr, backOff, use)
 			}
 		})
 	}
+	prepared.Wait()
 	return c
 }
 
-func (c *Crowd) connect(ctx context.Context, addr string, use func(*Conn) error) error {
-	nc, err := dial(ctx, addr)
+var socketAddresses = regexp.MustCompile(`\w+ tcp \S+: `)
+
+func (c *Crowd) recordRetry(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.retries[socketAddresses.ReplaceAllString(fmt.Sprint(err), "")]++
+}
+
+func (c *Crowd) connect(ctx context.Context, addr string, wait func(), use func(*Conn) error) error {
+	var began time.Time
+	nc, err := dialAfter(ctx, addr, func() { wait(); began = time.Now() })
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		c.awaitListener(ctx, addr)
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("connecting: %w", err)
 	}
 	conn := &Conn{c: nc, r: bufio.NewReaderSize(nc, 512)}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, conn.Close)()
 	if err := conn.authenticate(); err != nil {
 		return err
+	}
+	if time.Since(began) > JavaSetupTimeout {
+		c.slow.Add(1)
 	}
 	c.authenticated.Add(1)
 	defer c.authenticated.Add(-1)
@@ -143,9 +171,16 @@ func (c *Crowd) Await(ctx context.Context, limit time.Duration) error {
 	return err
 }
 
-// Counts returns how many clients are authenticated, and how many have connected more than once.
-func (c *Crowd) Counts() (authenticated, retried int64) {
-	return c.authenticated.Load(), c.retried.Load()
+// Counts returns how many clients are authenticated, and how many connections needed more than JavaSetupTimeout for it.
+func (c *Crowd) Counts() (authenticated, slow int64) {
+	return c.authenticated.Load(), c.slow.Load()
+}
+
+// Retries counts the clients whose first connection has ended, by its error.
+func (c *Crowd) Retries() map[string]int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.mu.retries)
 }
 
 // Close closes all connections.

@@ -34,7 +34,7 @@ func (b Brokers) CreateCrowdUser(ctx context.Context, addr string) error {
 		return err
 	}
 	return poll(ctx, createLimit, 100*time.Millisecond, func() error {
-		return new(Crowd).connect(ctx, addr, func(*Conn) error { return nil })
+		return new(Crowd).connect(ctx, addr, func() {}, func(*Conn) error { return nil })
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"sync"
 	"time"
 
@@ -46,6 +47,21 @@ func (l packetLink) route(port int) (listen, dial string, err error) {
 }
 
 func (l packetLink) setRTT(rtt time.Duration) { l.line.SetDelay(rtt / 2) }
+
+// tolerateBursts prepares the run's network namespace for thousands of new connections, which put the link seconds behind.
+func (packetLink) tolerateBursts() (restore func(), err error) {
+	const cookiesFile, off, defaultQueue = "/proc/sys/net/ipv4/tcp_syncookies", "0", "500"
+	set := func(queue, cookies string) error {
+		// The default queue drops most of a burst, and TCP's backoff then outlasts the authentication timeout.
+		if out, err := exec.Command("ip", "link", "set", delayline.Device, "txqueuelen", queue).CombinedOutput(); err != nil {
+			return fmt.Errorf("setting the queue length of %s with ip: %w: %s", delayline.Device, err, out)
+		}
+		// A late SYN is sent again. If only one of the two gets a SYN cookie, the kernel resets the connection.
+		return os.WriteFile(cookiesFile, []byte(cookies), 0)
+	}
+	cookies := read(cookiesFile)
+	return func() { _ = set(defaultQueue, cookies) }, set("32000", off)
+}
 
 func (l packetLink) close() { l.line.Close() }
 

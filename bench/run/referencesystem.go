@@ -45,7 +45,7 @@ func (r referenceSystem) settings(n *node) []string {
 	if r.tls {
 		transport = "SSL"
 	}
-	return append([]string{"listeners=" + listeners, "advertised.listeners=" + listeners,
+	settings := []string{"listeners=" + listeners, "advertised.listeners=" + listeners,
 		fmt.Sprintf("listener.security.protocol.map=PLAINTEXT:%[1]s,CONTROLLER:%[1]s,CROWD:SASL_%[1]s", transport),
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256",
 		fmt.Sprintf("listener.name.crowd.plain.sasl.jaas.config=%splain.PlainLoginModule required user_%s=%q;",
@@ -53,7 +53,11 @@ func (r referenceSystem) settings(n *node) []string {
 		"listener.name.crowd.scram-sha-256.sasl.jaas.config=" + modules + "scram.ScramLoginModule required;",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"log.index.interval.bytes=1", "offsets.topic.num.partitions=50", "leader.imbalance.check.interval.seconds=5",
-	}, r.brokerSystem.settings(n)...)
+	}
+	if sasl := r.sasl[n.id-1]; sasl.dial != sasl.listen { // the link has no SYN cookies, on which Kafka's default of 50 relies
+		settings = append(settings, "socket.listen.backlog.size=4096")
+	}
+	return append(settings, r.brokerSystem.settings(n)...)
 }
 
 func (r referenceSystem) command(n *node) ([]string, string, []string) {
