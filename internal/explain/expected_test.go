@@ -87,6 +87,8 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		}
 		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) != c.alerts {
 			t.Errorf("%s: %+v", name, a.Findings)
+		} else if text := a.Findings[0].Sentence; c.changedAgo > 3600 && !strings.Contains(text, "was changed earlier") {
+			t.Errorf("%s: %s", name, text)
 		}
 	}
 }

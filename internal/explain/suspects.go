@@ -41,7 +41,11 @@ func nameSuspects(q *inquiry) {
 			continue
 		}
 		c := suspects[0]
-		f.amend(c.describe() + " shortly before")
+		if q.onsetTime(f).Sub(c.At) <= suspectWindow {
+			f.amend(c.describe() + " shortly before")
+		} else { // see blames
+			f.amend(c.describe() + " earlier")
+		}
 		f.Evidence["suspect"], f.Evidence["changed"] = cmp.Or(c.Kind, configChanged), c.describeWithValues()
 		f.namePrincipal(c.By)
 		var others []string
