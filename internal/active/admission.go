@@ -2,6 +2,7 @@ package active
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -78,7 +79,7 @@ func (c *Controller) alterConfigs(ctx context.Context, req any, in *placement.In
 		return resp, err
 	}
 	if slices.ContainsFunc(resp.(*controller.AlterConfigsResponse).Resources, func(r controller.Result) bool { return !r.Failed() }) {
-		if err := c.awaitWaves(ctx, arrived); err != nil {
+		if err := c.awaitWaves(ctx, slices.Collect(maps.Keys(in.Maintenance)), arrived); err != nil {
 			return nil, err
 		}
 	}

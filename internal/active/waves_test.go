@@ -60,6 +60,11 @@ func TestMaintenanceSucceedsAfterTheLastWave(t *testing.T) {
 			if !errors.Is(err, tt.err) || led != tt.wavesLeft*controller.WaveSize || took.Truncate(interval) != tt.took {
 				r.Errorf("%s: %+v, %v after %v, with %d leaderships left", name, resp, err, took, led)
 			}
+			if tt.cancel {
+				if pending, err := r.c.enqueue(r.Context(), &controller.WavesPending{Brokers: []model.BrokerID{12}}); pending != false {
+					r.Errorf("a broker without leaderships waits for the waves of another: %v", err)
+				}
+			}
 		})
 	}
 }

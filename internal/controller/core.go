@@ -215,7 +215,7 @@ func (c *Core) dispatch(t *step, req any) (any, error) {
 	case *LogReportsPending:
 		return c.decideLogReportsPending(t), nil
 	case *WavesPending:
-		return c.decideWavesPending(r), nil
+		return c.decideWavesPending(t, r), nil
 	case *AllocateProducerIDs:
 		return c.decideAllocateProducerIDs(t, r), nil
 	case *AssignReplicasToDirs:

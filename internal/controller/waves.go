@@ -1,9 +1,11 @@
 package controller
 
 import (
+	"slices"
 	"time"
 
 	"tidemark/internal/handover"
+	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
 
@@ -17,16 +19,21 @@ const (
 	WaveInterval = handover.Deadline / 2
 )
 
-// WavesPending asks whether a demoted broker may lose further leaderships in a later wave. The response is a bool.
+// WavesPending asks whether one of these demoted brokers may lose further leaderships in a later wave. The response is a bool.
 type WavesPending struct {
+	Brokers   []model.BrokerID
 	SkipPause bool // makes that wave due now
 }
 
-func (c *Core) decideWavesPending(r *WavesPending) bool {
-	if c.outranked && r.SkipPause {
+func (c *Core) decideWavesPending(t *step, r *WavesPending) bool {
+	leads := func(p *metadata.Partition) bool { return slices.Contains(r.Brokers, p.Leader) && len(p.ISR) > 1 }
+	if !c.outranked || len(partitions(t.img, leads)) == 0 {
+		return false
+	}
+	if r.SkipPause {
 		c.nextWave = c.now
 	}
-	return c.outranked
+	return true
 }
 
 // scheduleWave follows a full wave. It never postpones a scheduled one, which repeated requests could otherwise starve.

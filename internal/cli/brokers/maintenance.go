@@ -94,17 +94,21 @@ func (m *maintenance) planEnable(ctx context.Context, admin *ops.Admin) (p chang
 			return admin.WriteIntent(ctx, intent, false)
 		}
 		var rejection error
+		interrupted := false
 		err := m.wait.Until(ctx, m.env, change.Tolerant(func(ctx context.Context) (change.Progress, error) {
 			err := admin.WriteIntent(ctx, intent, false)
 			if errors.Is(err, kerr.PolicyViolation) {
 				rejection = err
 				return change.Progress{Text: err.Error()}, nil
 			}
-			if ctx.Err() == nil {
+			if interrupted = ctx.Err() != nil; !interrupted {
 				rejection = nil
 			}
 			return change.Progress{Text: "the controller accepted the request", Finished: true}, err
 		}))
+		if err != nil && interrupted {
+			fmt.Fprintln(m.env.Err, "The last request got no response, so maintenance mode may be enabled.")
+		}
 		if err != nil && rejection != nil {
 			return fmt.Errorf("stopped waiting: %w", rejection)
 		}
