@@ -222,7 +222,7 @@ func checkFollowers(q *inquiry) {
 		if like := typical[s.route()]; like != nil && s.log == nil {
 			judged = like
 		}
-		if q.followsRestart(judged) {
+		if q.followsRestart(judged) || q.copiesUnobserved(s) {
 			b = causeTemplates[replicastate.CauseBacklog]
 		} else if known, ok := causeTemplates[judged.cause()]; ok {
 			b = known

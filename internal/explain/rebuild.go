@@ -37,7 +37,10 @@ func (q *inquiry) followsRestart(s *symptom) bool {
 
 // awaitsTurn reports whether the follower's total backlog on this leader shrinks, and the partition shows no other fault.
 func (q *inquiry) awaitsTurn(s *symptom) bool {
-	if s.hasCause(replicastate.CauseEpochMismatch) || slices.Contains(s.reported.Causes, replicastate.CauseSlowDiskFollower) {
+	n := q.Nodes[s.replica]
+	slowDisk := slices.Contains(s.reported.Causes, replicastate.CauseSlowDiskFollower) &&
+		(n == nil || slices.ContainsFunc(n.Disks, isSlowDisk))
+	if slowDisk || s.hasCause(replicastate.CauseEpochMismatch) {
 		return false
 	}
 	return slices.ContainsFunc(q.Nodes[s.p.Leader].Copies, func(c report.Copy) bool {
@@ -48,13 +51,28 @@ func (q *inquiry) awaitsTurn(s *symptom) bool {
 
 // isRebuilding reports whether a follower lags because it lost its log or was offline, rather than because it is slow.
 func (q *inquiry) isRebuilding(s *symptom) bool {
-	if s.reported == nil || s.reported.InSync {
+	if s.reported != nil && s.reported.InSync || s.reported == nil && !slices.Contains(s.p.Missing, s.replica) {
 		return false
 	}
 	n, since := q.Nodes[s.replica], q.Lacking[s.p.TP]
 	// The follower itself has seen the partition lack it from its first metadata on.
 	restarted := n != nil && !since.IsZero() && (n.Started.Add(-n.Clock).After(since) || n.ID == q.Asker && !since.After(q.Watched))
-	return restarted || slices.Contains(s.reported.Causes, replicastate.CauseLogLost)
+	return restarted || s.reported != nil && slices.Contains(s.reported.Causes, replicastate.CauseLogLost)
+}
+
+// copiesUnobserved matches a rebuild whose leader is too busy to report it. The follower's own traffic shows that it continues.
+func (q *inquiry) copiesUnobserved(s *symptom) bool {
+	leader, follower := q.Nodes[s.p.Leader], q.Nodes[s.replica]
+	if s.p.Leader == model.NoBroker || leader != nil && !leader.Incomplete || follower == nil || follower.Load == nil {
+		return false
+	}
+	var copied int64
+	for _, f := range follower.Load.Flows {
+		if f.Kind == report.Copied {
+			copied += f.Rate
+		}
+	}
+	return copied >= rebuildRateMin && q.isRebuilding(s)
 }
 
 // rebuildLoad names, for each direction of a broker's link, the follower whose rebuild loads it. A copy takes all the
@@ -70,6 +88,9 @@ func (q *inquiry) chargeRebuilds() rebuildLoad {
 	for _, s := range q.symptoms {
 		if q.isRebuilding(s) {
 			rebuilding[s.replica] = true
+		}
+		if q.copiesUnobserved(s) {
+			load.into[s.replica], load.outOf[s.p.Leader] = s.replica, s.replica
 		}
 	}
 	for id := range rebuilding {
@@ -107,7 +128,8 @@ func (q *inquiry) rebuildBehind(f *draft) model.BrokerID {
 	return model.NoBroker
 }
 
-// rebuildThatOverloads returns the broker whose rebuild one of the overloaded brokers sends or receives, or NoBroker.
+// rebuildThatOverloads returns the broker whose rebuild one of the overloaded brokers sends or receives. It returns
+// NoBroker if any of them has another load.
 func (q *inquiry) rebuildThatOverloads(overloads []overload) model.BrokerID {
 	for _, o := range overloads {
 		flow, _ := largestFlow(q.Nodes[o.broker].Load.Flows, o.onset)
@@ -115,6 +137,8 @@ func (q *inquiry) rebuildThatOverloads(overloads []overload) model.BrokerID {
 		if flow.Kind != report.Copied || q.outrunsReplication(flow) || slices.ContainsFunc(q.partitions, moves) {
 			return model.NoBroker
 		}
+	}
+	for _, o := range overloads {
 		if id, loaded := q.rebuilds.into[o.broker]; loaded {
 			return id
 		}
@@ -150,8 +174,14 @@ func (q *inquiry) isByClients(o overload) bool {
 }
 
 func (q *inquiry) addRebuild(id model.BrokerID, symptoms []int) {
-	of := slices.DeleteFunc(slices.Clone(q.symptoms), func(s *symptom) bool { return s.replica != id || s.reported == nil })
-	largest := slices.MaxFunc(of, func(a, b *symptom) int { return cmp.Compare(a.reported.LagBytes, b.reported.LagBytes) })
+	of := slices.DeleteFunc(slices.Clone(q.symptoms), func(s *symptom) bool { return s.replica != id })
+	lag := func(s *symptom) int64 {
+		if s.reported == nil {
+			return 0
+		}
+		return s.reported.LagBytes
+	}
+	largest := slices.MaxFunc(of, func(a, b *symptom) int { return cmp.Compare(lag(a), lag(b)) })
 	resource := q.findings[symptoms[0]].Cause.Resource
 	if resource == OnTimer { // a busy follower fetches late
 		resource = OnLink

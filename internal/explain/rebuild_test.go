@@ -18,12 +18,24 @@ func TestLargeRebuildStaysTheCause(t *testing.T) {
 			e.Lacking[model.TopicPartition{Topic: "t"}] = e.At.Add(-time.Hour)
 		}
 	}
+	unobserved := func(kBPerSecond int64) func(*Evidence) {
+		return func(e *Evidence) {
+			e.Nodes[1].Incomplete = true
+			e.Lacking[model.TopicPartition{Topic: "t", Partition: 1}] = e.At.Add(-time.Hour)
+			e.carries(3, 300, 300+kBPerSecond, flow(report.Copied, "t", kBPerSecond, 22))
+		}
+	}
 	causeCases{
-		"partitions await their turn":  {copies(9000, replicastate.CauseOverwhelmed), rebuild},
-		"partitions await their reset": {copies(9000, replicastate.CauseNeverFetched), rebuild},
-		"the copy stops":               {copies(0, replicastate.CauseFetchStopped), "REPLICAS_BEHIND broker 3"},
-		"fetches are rejected":         {copies(9000, replicastate.CauseEpochMismatch), "REPLICAS_BEHIND broker 3"},
-		"appends fail":                 {copies(9000, replicastate.CauseAppendFailed), "APPEND_FAILED broker 3"},
+		"the leader is too busy to report": {unobserved(9000), rebuild},
+		"and the link drops packets": {func(e *Evidence) { unobserved(9000)(e); e.link(3, anyNode, "", lossy) },
+			rebuild + ": demand link move t"},
+		"and nothing is copied":           {unobserved(0), "REPLICAS_BEHIND broker 3"},
+		"partitions await their turn":     {copies(9000, replicastate.CauseOverwhelmed), rebuild},
+		"partitions await their reset":    {copies(9000, replicastate.CauseNeverFetched), rebuild},
+		"one response was slow to append": {copies(9000, replicastate.CauseOverwhelmed, replicastate.CauseSlowDiskFollower), rebuild},
+		"the copy stops":                  {copies(0, replicastate.CauseFetchStopped), "REPLICAS_BEHIND broker 3"},
+		"fetches are rejected":            {copies(9000, replicastate.CauseEpochMismatch), "REPLICAS_BEHIND broker 3"},
+		"appends fail":                    {copies(9000, replicastate.CauseAppendFailed), "APPEND_FAILED broker 3"},
 		"it fell behind while running": {func(e *Evidence) { e.copiesTo(3, 9000, 0, replicastate.CauseNotAdvancing) },
 			"REPLICAS_BEHIND broker 3"},
 		"another leader reports nothing": {func(e *Evidence) { copies(9000, replicastate.CauseBacklog)(e); part(e, "t", 1).Leader = 2 },
