@@ -187,7 +187,7 @@ func checkClientQuotas(q *inquiry) {
 			f.attach(failedRequests, describeErrors(retried), false)
 		}
 		if expired := q.takeErrors(func(e *report.Errors) bool { return expiredBehind(e, h) }); len(expired) > 0 {
-			f.attach(failedRequests, describeErrors(expired)+", because their batches have expired in the producer", false)
+			f.attach(failedRequests, describeErrors(expired)+", probably because their batches have expired in the producer", false)
 		}
 		q.add(f, nil)
 	}

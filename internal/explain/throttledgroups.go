@@ -8,6 +8,9 @@ import (
 	"tidemark/internal/model"
 )
 
+// limitingShare is the share of its time in throttles from which the quota, and not its own processing, limits a member.
+const limitingShare = 0.5
+
 // isHeldByQuota reports whether a leader of a slow group's topic holds its member back with a consumer_byte_rate quota.
 func (q *inquiry) isHeldByQuota(g report.SlowGroup) bool {
 	return g.ClientID != "" && slices.ContainsFunc(q.leadersOfTopic(g.Topic), func(id model.BrokerID) bool {
@@ -17,7 +20,7 @@ func (q *inquiry) isHeldByQuota(g report.SlowGroup) bool {
 			if c.User != "" {
 				sameClient = (sameClient || c.ClientID == "") && consumesOnlyAs(n.Load, g.ClientID, c.User)
 			}
-			return sameClient && c.Quota == "consumer_byte_rate" && heldBack(c)
+			return sameClient && c.Quota == "consumer_byte_rate" && c.Share >= limitingShare
 		})
 	})
 }

@@ -12,9 +12,11 @@ func TestQuotaHarmsAGroupOnlyNearRetention(t *testing.T) {
 	for name, c := range map[string]struct {
 		user, clientID, ms, bytes string
 		readers                   []string // the users that consume with the member's client ID
+		share                     float64
 		byQuota, alerts           bool
 	}{
 		"a peak":                  {clientID: "app", byQuota: true},
+		"a slow handler":          {clientID: "app", share: 0.15, alerts: true},
 		"no retention":            {clientID: "app", ms: "-1", byQuota: true},
 		"half of the retention":   {clientID: "app", ms: "1200000", byQuota: true, alerts: true},
 		"a size limit":            {clientID: "app", bytes: "1000000", byQuota: true, alerts: true},
@@ -28,8 +30,8 @@ func TestQuotaHarmsAGroupOnlyNearRetention(t *testing.T) {
 		e.set("t", "retention.bytes", cmp.Or(c.bytes, "-1"))
 		e.Nodes[2].SlowGroups = []report.SlowGroup{{Group: "g", Topic: "t", ClientID: "app", Lag: 60_000, Consumed: 50, Produced: 100}}
 		n := e.Nodes[1]
-		n.ThrottledClients = []report.ThrottledClient{{User: c.user, ClientID: c.clientID, Quota: "consumer_byte_rate", Share: 0.9,
-			DelayMs: 2000, History: &report.ThrottleHistory{FreeSeconds: 3000, HeldSeconds: 1200}}}
+		n.ThrottledClients = []report.ThrottledClient{{User: c.user, ClientID: c.clientID, Quota: "consumer_byte_rate",
+			Share: cmp.Or(c.share, 0.9), DelayMs: 2000, History: &report.ThrottleHistory{FreeSeconds: 3000, HeldSeconds: 1200}}}
 		n.Load = &report.Load{}
 		for _, user := range c.readers {
 			n.Load.Flows = append(n.Load.Flows, report.Flow{Kind: report.Consumed, ClientID: "app", Principal: "User:" + user})

@@ -3,6 +3,7 @@ package healthy
 import (
 	"context"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,11 +31,11 @@ func TestOperations(t *testing.T) {
 
 func TestQuotaPeaks(t *testing.T) {
 	level.Long(t)
-	runHour(t, 3, quotaPeaks)
+	runHour(t, 3, quotaPeaks, "ThrottledClient")
 }
 
 // runHour watches a new cluster for an hour, within which cases must return.
-func runHour(t *testing.T, nodes int, cases func(app, *monitor)) {
+func runHour(t *testing.T, nodes int, cases func(app, *monitor), trueAlerts ...string) {
 	if _, err := exec.LookPath("promtool"); err != nil {
 		apachekafka.Missing(t, "Prometheus (promtool)", err)
 	}
@@ -57,7 +58,7 @@ func runHour(t *testing.T, nodes int, cases func(app, *monitor)) {
 			t.Errorf("incident from %v to %v: %s: %s\n%+v", in.Start, in.End, in.Cause.Code, in.Cause.Sentence, in.Harm)
 		}
 		for _, alert := range fired {
-			if !strings.Contains(alert, `"ThrottledClient"`) { // it is true of a long peak, and claims no harm
+			if !slices.ContainsFunc(trueAlerts, func(name string) bool { return strings.Contains(alert, `"`+name+`"`) }) {
 				t.Errorf("alert: %s", alert)
 			}
 		}
