@@ -100,6 +100,9 @@ func largestFlow(flows []report.Flow, onset int) (report.Flow, bool) {
 	return flow, true
 }
 
+// topicShareMin is the share of a broker's load below which its largest topic is no culprit.
+const topicShareMin = 0.02
+
 // nameContributor prefers the description of a flow whose remedy costs the least.
 func (q *inquiry) nameContributor(f *draft, o overload, flow report.Flow) {
 	blame := func(culprit party, kind ContributorKind, id, text string) {
@@ -130,6 +133,8 @@ func (q *inquiry) nameContributor(f *draft, o overload, flow report.Flow) {
 		if q.roseAtOnset(client, o) { // a quota harms its client, so it needs evidence against that client
 			q.adviseQuota(f, client)
 		}
+	case float64(flow.Rate) < topicShareMin*o.throughput.Now:
+		f.Sentence += "; it is spread over many topics"
 	default:
 		blame(topic, ByTopic, flow.Topic, fmt.Sprintf("topic %s accounts for %s", flow.Topic, rate))
 		if dominates {

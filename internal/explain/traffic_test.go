@@ -58,6 +58,16 @@ func TestRiseIsNoCauseIfEqualLinksCarryIt(t *testing.T) {
 	})
 }
 
+func TestOverloadBlamesNoMinorTopic(t *testing.T) {
+	largest := func(kB int64) func(*Evidence) {
+		return func(e *Evidence) { e.carries(1, 300, 9300, flow(report.Consumed, "t", kB, 22)) }
+	}
+	causeCases{
+		"a tenth":      {largest(930), "OVERLOAD topic t: demand link topic t"},
+		"a thousandth": {largest(9), "OVERLOAD cluster load: demand link"},
+	}.check(t, func(e *Evidence) { e.slowLinkOfLeader() })
+}
+
 // Broker 3 rebuilds from broker 1.
 func TestTrafficIsChargedInEachDirection(t *testing.T) {
 	const rebuild, catchingUp = "CATCHING_UP broker 3: demand link move t", "CATCHING_UP broker 3; "
