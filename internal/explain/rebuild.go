@@ -66,13 +66,16 @@ func (q *inquiry) copiesUnobserved(s *symptom) bool {
 	if s.p.Leader == model.NoBroker || leader != nil && !leader.Incomplete || follower == nil || follower.Load == nil {
 		return false
 	}
-	var copied int64
+	var copied, all int64
 	for _, f := range follower.Load.Flows {
 		if f.Kind == report.Copied {
 			copied += f.Rate
 		}
+		if f.Topic != "" {
+			all += f.Rate
+		}
 	}
-	return copied >= rebuildRateMin && q.isRebuilding(s)
+	return float64(copied) >= max(rebuildRateMin, rebuildShareMin*float64(all)) && q.isRebuilding(s)
 }
 
 // rebuildLoad names, for each direction of a broker's link, the follower whose rebuild loads it. A copy takes all the

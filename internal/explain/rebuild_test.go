@@ -29,6 +29,11 @@ func TestLargeRebuildStaysTheCause(t *testing.T) {
 		"the leader is too busy to report": {unobserved(9000), rebuild},
 		"and the link drops packets": {func(e *Evidence) { unobserved(9000)(e); e.link(3, anyNode, "", lossy) },
 			rebuild + ": demand link move t"},
+		"and the copy is a trickle on a lossy link": {func(e *Evidence) {
+			unobserved(100)(e)
+			e.carries(3, 50_000, 50_100, flow(report.Produced, "t", 50_000, 600), flow(report.Copied, "t", 100, 22))
+			e.link(3, anyNode, "", lossy)
+		}, "NETWORK broker 3: capacity link"},
 		"and nothing is copied":           {unobserved(0), "REPLICAS_BEHIND broker 3"},
 		"partitions await their turn":     {copies(9000, replicastate.CauseOverwhelmed), rebuild},
 		"partitions await their reset":    {copies(9000, replicastate.CauseNeverFetched), rebuild},

@@ -20,7 +20,7 @@ func (q *inquiry) isHeldByQuota(g report.SlowGroup) bool {
 			if c.User != "" {
 				sameClient = (sameClient || c.ClientID == "") && consumesOnlyAs(n.Load, g.ClientID, c.User)
 			}
-			return sameClient && c.Quota == "consumer_byte_rate" && c.Share >= limitingShare
+			return sameClient && c.Quota == "consumer_byte_rate" && (c.Share >= limitingShare || c.DelayMs >= blockingThrottleMs)
 		})
 	})
 }
