@@ -18,7 +18,7 @@ func (c *Controller) awaitWaves(ctx context.Context, brokers []model.BrokerID, a
 	for {
 		pending, err := c.enqueue(ctx, &controller.WavesPending{Brokers: brokers, SkipPause: c.now().Sub(arrived) >= pacingMax})
 		switch {
-		case errors.Is(err, ErrBusy): // the client would take it for a rejection
+		case errors.Is(err, ErrBusy) && ctx.Err() == nil: // the client would take it for a rejection
 		case err != nil, !pending.(bool):
 			return err
 		}
