@@ -14,7 +14,7 @@ import (
 type slowRestart struct{ *fakeReplica }
 
 func (r slowRestart) StartAt(e model.LeaderEpoch, at model.Offset, why replica.Reason) error {
-	time.Sleep(10 * time.Millisecond)
+	<-time.After(10 * time.Millisecond) // virtual time
 	return r.fakeReplica.StartAt(e, at, why)
 }
 
