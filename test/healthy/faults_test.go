@@ -25,6 +25,8 @@ type fault struct {
 	restartsVictim bool
 	// restartFirst restarts node 1 instead of the active controller, which is missing or a part of the fault.
 	restartFirst bool
+	// restartLosesQuorum means that the fault leaves no majority while that node is down.
+	restartLosesQuorum bool
 }
 
 var three, four = virtual.Layout{Nodes: 3}, virtual.Layout{Nodes: 4}
@@ -39,7 +41,7 @@ var faults = []fault{
 	{name: "throttled-reassignment", layout: four, cause: `(MOVING broker \d|\w+ setting \S+) \(throttle\)`,
 		prepare: func(s *stage) { s.writeBacklog(); s.workload.Store(&workload{recordBytes: 1500}) },
 		begin:   func(s *stage) { throttleReplication(s); s.Pass(5 * time.Second); s.replaceFollowers() }},
-	{name: "cut-link", layout: three, cause: "NETWORK network 2-3", restartFirst: true,
+	{name: "cut-link", layout: three, cause: "NETWORK network 2-3", restartFirst: true, restartLosesQuorum: true,
 		begin: func(s *stage) { s.Expect(cluster.CutOff); s.Network.Cut(s.Nodes[1].Host, s.victim.Host) }},
 	{name: "slow-network", layout: four, cause: `NETWORK broker 4 \(link\).* slow`,
 		begin: func(s *stage) { s.Network.Delay(s.victim.Host, 300*time.Millisecond) }},

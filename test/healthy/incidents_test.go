@@ -58,6 +58,7 @@ func (f fault) run(t *testing.T) {
 		g.queried = n
 	}
 	g.restarted = append(g.restarted, n)
+	g.lostQuorum = f.restartLosesQuorum
 	n.Stop()
 	c.Pass(2 * time.Second)
 	n.Start()
@@ -94,9 +95,10 @@ func (a app) activeController() *virtual.Node {
 // grader compares a node's diagnosis with the staged cause.
 type grader struct {
 	*virtual.Cluster
-	cause     *regexp.Regexp
-	queried   *virtual.Node
-	restarted []*virtual.Node // without maintenance mode, so each may have an incident
+	cause      *regexp.Regexp
+	queried    *virtual.Node
+	restarted  []*virtual.Node // without maintenance mode, so each may have an incident
+	lostQuorum bool            // during a restart
 }
 
 // describe returns "CODE KIND ID (RESOURCE): SENTENCE".
@@ -130,6 +132,9 @@ func (g *grader) query(when string) (answer explain.Answer, _ []incident.Inciden
 func (g *grader) isCause(f explain.Finding) bool { return g.cause.MatchString(describe(f)) }
 
 func (g *grader) isRestart(in incident.Incident) bool {
+	if g.lostQuorum && in.Cause.Code == explain.CodeNoController {
+		return in.End != nil
+	}
 	codes := []explain.Code{explain.CodeBrokerStopping, explain.CodeBrokerDown, explain.CodeBrokerStarting}
 	return in.End != nil && slices.Contains(codes, in.Cause.Code) &&
 		slices.ContainsFunc(g.restarted, func(n *virtual.Node) bool { return in.Cause.Culprit.ID == fmt.Sprint(n.ID) })
