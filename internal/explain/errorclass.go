@@ -130,3 +130,9 @@ func isEviction(e *report.Errors) bool {
 func isFencing(e *report.Errors) bool {
 	return e.Error == "PRODUCER_FENCED" || e.Error == "INVALID_PRODUCER_EPOCH"
 }
+
+func areOccasionalRedirects(e *report.Errors) bool {
+	const stuckActive = 10 // of 16 seconds
+	redirects := e.Error == "NOT_LEADER_OR_FOLLOWER" || e.Error == "FENCED_LEADER_EPOCH" || e.Error == "NOT_COORDINATOR"
+	return redirects && e.Active < stuckActive
+}

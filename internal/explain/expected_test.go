@@ -283,7 +283,7 @@ func TestRedirectsAfterPlannedMovesAreNoHarm(t *testing.T) {
 		alerts bool
 	}{{4, 5 * time.Second, false}, {15, 5 * time.Second, true}, {4, time.Minute, true}} {
 		e := observedCluster()
-		e.fails(3, "Produce", "NOT_LEADER_OR_FOLLOWER", "t", 15).Active = c.active
+		e.fails(3, "Produce", "NOT_LEADER_OR_FOLLOWER", "t", 45).Active = c.active
 		e.Changes = []Change{{At: e.At.Add(-c.ago), Of: OfAllBrokers, Setting: placement.MaintenanceKey(3)}}
 		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
 			t.Errorf("%+v: %s", c, a.Sentence)
@@ -291,6 +291,20 @@ func TestRedirectsAfterPlannedMovesAreNoHarm(t *testing.T) {
 		e.Changes, e.Others = nil, []Change{{At: e.At.Add(-c.ago), Of: OfTopicNamed("t"), Kind: report.ReassignmentStarted}}
 		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
 			t.Errorf("%+v, after a reassignment: %s", c, a.Sentence)
+		}
+	}
+}
+
+func TestSlowProducerHasTimeToFindNewLeaders(t *testing.T) {
+	for _, c := range []struct {
+		active  int
+		seconds float64
+		alerts  bool
+	}{{4, 8, false}, {4, 29, false}, {4, 30, true}, {10, 9, true}} {
+		e := observedCluster()
+		e.fails(3, "Produce", "NOT_LEADER_OR_FOLLOWER", "t", c.seconds).Active = c.active
+		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
+			t.Errorf("%+v: %s", c, a.Sentence)
 		}
 	}
 }

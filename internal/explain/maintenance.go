@@ -58,9 +58,7 @@ func (q *inquiry) maintenanceStart(f *draft, id model.BrokerID) time.Time {
 // followsPlannedMoves reports whether errors only redirect clients after maintenance or a reassignment has moved leaders. A rolling
 // restart does that so often that they would look like one lasting series.
 func (q *inquiry) followsPlannedMoves(e *report.Errors) bool {
-	const stuckActive = 10 // of 16 seconds
-	redirects := e.Error == "NOT_LEADER_OR_FOLLOWER" || e.Error == "FENCED_LEADER_EPOCH" || e.Error == "NOT_COORDINATOR"
-	return redirects && e.Active < stuckActive && slices.ContainsFunc(slices.Concat(q.Changes, q.Others), func(c Change) bool {
+	return areOccasionalRedirects(e) && slices.ContainsFunc(slices.Concat(q.Changes, q.Others), func(c Change) bool {
 		reassigned := c.Kind == report.ReassignmentStarted && c.Of == OfTopicNamed(e.Resource)
 		return (reassigned || placement.IsMaintenanceKey(c.Setting)) && q.At.Sub(c.At).Seconds() <= lingerSeconds
 	})

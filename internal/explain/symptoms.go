@@ -170,11 +170,17 @@ func checkErrors(q *inquiry) {
 			q.add(q.connectionFinding(list), nil)
 		case q.hasCause(first):
 			cause.attach(failedRequests, describeErrors(list), ongoing)
-		case !slices.ContainsFunc(list, func(e *report.Errors) bool { return !q.hasRegainedMinISR(e) }):
+		case !slices.ContainsFunc(list, q.needsOwnFinding):
 		default:
 			q.add(q.errorFinding(list, ongoing), nil)
 		}
 	}
+}
+
+// needsOwnFinding spares the first redirects, because a slow producer learns of an election with its next write to each partition.
+func (q *inquiry) needsOwnFinding(e *report.Errors) bool {
+	findsNewLeaders := areOccasionalRedirects(e) && e.Seconds < lingerSeconds
+	return !findsNewLeaders && !q.hasRegainedMinISR(e)
 }
 
 func (q *inquiry) errorFinding(list []*report.Errors, ongoing bool) draft {

@@ -13,10 +13,12 @@ func TestQuotaHarmsAGroupOnlyNearRetention(t *testing.T) {
 		user, clientID, ms, bytes string
 		readers                   []string // the users that consume with the member's client ID
 		share                     float64
+		delayMs                   int64
 		byQuota, alerts           bool
 	}{
 		"a peak":                  {clientID: "app", byQuota: true},
 		"a slow handler":          {clientID: "app", share: 0.15, alerts: true},
+		"one long throttle":       {clientID: "app", share: 0.15, delayMs: 10_000, byQuota: true},
 		"no retention":            {clientID: "app", ms: "-1", byQuota: true},
 		"half of the retention":   {clientID: "app", ms: "1200000", byQuota: true, alerts: true},
 		"a size limit":            {clientID: "app", bytes: "1000000", byQuota: true, alerts: true},
@@ -31,7 +33,7 @@ func TestQuotaHarmsAGroupOnlyNearRetention(t *testing.T) {
 		e.Nodes[2].SlowGroups = []report.SlowGroup{{Group: "g", Topic: "t", ClientID: "app", Lag: 60_000, Consumed: 50, Produced: 100}}
 		n := e.Nodes[1]
 		n.ThrottledClients = []report.ThrottledClient{{User: c.user, ClientID: c.clientID, Quota: "consumer_byte_rate",
-			Share: cmp.Or(c.share, 0.9), DelayMs: 2000, History: &report.ThrottleHistory{FreeSeconds: 3000, HeldSeconds: 1200}}}
+			Share: cmp.Or(c.share, 0.9), DelayMs: cmp.Or(c.delayMs, 2000), History: &report.ThrottleHistory{FreeSeconds: 3000, HeldSeconds: 1200}}}
 		n.Load = &report.Load{}
 		for _, user := range c.readers {
 			n.Load.Flows = append(n.Load.Flows, report.Flow{Kind: report.Consumed, ClientID: "app", Principal: "User:" + user})
