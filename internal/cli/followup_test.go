@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/cli/change"
+	"tidemark/internal/cli/command"
 	"tidemark/test/shellwords"
 )
 
@@ -43,7 +45,20 @@ func TestFollowUpCommandsKeepTheConnection(t *testing.T) {
 		"tidemark topics alter --config retention.ms=-1"+connection+" -- kept")
 	followUp("", "kubernetes can-remove 1", "tidemark brokers decommission 1 --yes --wait"+connection)
 	followUp("", "rebalance --cancel --yes", "tidemark reassign cancel"+connection)
+	followUp("", "mirrors describe never-created", "tidemark mirrors list"+connection)
 	followUp("", "request-log start --api Produce", "tidemark request-log show"+connection)
+}
+
+func TestOnlyPlansWithHintsGetTheConnection(t *testing.T) {
+	for hints, want := range map[bool]string{true: "tidemark explain --http h:1\n", false: "tidemark explain\n"} {
+		var out strings.Builder
+		env := command.Env{Out: &out, ConnectHints: strings.NewReplacer("explain", "explain --http h:1").Replace}
+		f := change.Flags{DryRun: true}
+		err := f.Run(t.Context(), env, "text", change.Plan{HasHints: hints, Print: change.Line("tidemark explain")})
+		if err != nil || !strings.HasPrefix(out.String(), want) {
+			t.Errorf("want %s, got %s, %v", want, &out, err)
+		}
+	}
 }
 
 func TestUnsafeDowngradeHelpStatesItsLimit(t *testing.T) {

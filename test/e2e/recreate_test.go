@@ -25,7 +25,7 @@ func TestRecreateUnblocksADecommission(t *testing.T) {
 		c.Node(1).WaitPartition(topic, 0, healed, func(s cluster.PartitionState) bool { return s.Leader < 0 })
 	}
 	o.run("brokers decommission 4 --yes")
-	o.run("reassign status", "tidemark partitions recreate")
+	o.run("reassign status", "tidemark partitions recreate --bootstrap-server")
 
 	wait.For(t, healed, func() error { // a new controller first gives the brokers time to reach it
 		if out, _ := o.try("", "partitions recreate --destroyed-brokers 4,5 --dry-run"); strings.Contains(out, "retry in") {

@@ -74,7 +74,8 @@ func TestSettingsTakeEffectOrSaySo(t *testing.T) {
 	logs(broker, minISR)
 	prints(t, broker.Addr(), "config get delete.topic.enable", deletion)
 	prints(t, broker.Addr(), "config get --cluster -o json", minISR)
-	prints(t, broker.Addr(), "config get --broker 2 min.insync.racks", racks)
+	prints(t, broker.Addr(), "config get --broker 2 min.insync.racks",
+		"tidemark config set --bootstrap-server "+broker.Addr()+" --cluster min.insync.racks=2")
 	cluster.Run(t, "", "config", "set", "--cluster", "log.retention.ms=7d", "--yes", "--bootstrap-server", broker.Addr())
 	wantPrinted(t, broker, "config get --broker 2 log.retention.hours", "log.retention.ms overrides it")
 	awaitRisk(t, broker, explain.CodeSettingIneffective, "setting delete.topic.enable", "differs on node 1")

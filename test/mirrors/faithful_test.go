@@ -225,7 +225,7 @@ func TestFailoverPlanListsWhatIsMissing(t *testing.T) {
 	west.mirrors("pause", "dr", "--topic", "orders")
 	east.c.Node(1).Kill()
 	west.wantText(west.mirrors("failover", "dr", "--dry-run"), "taken (2 of 2 partitions)", "orders-0 (offsets 1 to 2)",
-		"orders-0 (paused)", "reset-offsets: app")
+		"orders-0 (paused)", "reset-offsets --bootstrap-server", ": app")
 	west.crash()
 	west.awaitRounds("dr", 0)
 	west.wantText(west.repeat("failover", "dr", "--dry-run"), "taken (2 of 2 partitions)")

@@ -49,9 +49,17 @@ func (f *Flags) Add(c *cobra.Command) {
 type Plan struct {
 	JSON     any                   // the "plan" field of -o json
 	Print    func(io.Writer) error // the plan as text
+	HasHints bool                  // the text suggests commands that lack the connection flags
 	Question string                // the confirmation prompt; empty if the change is harmless
 	Apply    func() error
 	Done     string // the sentence printed after Apply
+}
+
+func (p Plan) show(env command.Env, w io.Writer) error {
+	if p.HasHints {
+		w = env.WithHints(w)
+	}
+	return p.Print(w)
 }
 
 // Run shows the plan, asks for confirmation and applies it. With format "json",
@@ -61,9 +69,9 @@ func (f *Flags) Run(ctx context.Context, env command.Env, format string, p Plan)
 	var err error
 	switch {
 	case format != "json":
-		err = p.Print(env.Out)
+		err = p.show(env, env.Out)
 	case ask:
-		err = p.Print(env.Err)
+		err = p.show(env, env.Err)
 	}
 	if err == nil && ask {
 		err = f.Confirm(ctx, env, p.Question)

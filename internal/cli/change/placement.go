@@ -110,7 +110,7 @@ func (f *PlacementFlags) Plan(ctx context.Context, env command.Env, conn *client
 		env.Warnf("%v. This command makes the moves itself, for the topics that it may describe, and waits for them; "+
 			"if it is interrupted, run it again", ops.ErrNotEnforced)
 	}
-	p := Plan{JSON: op, Question: "Start " + what + "?", Done: outcome(conn, wait, what),
+	p := Plan{JSON: op, HasHints: true, Question: "Start " + what + "?", Done: outcome(conn, wait, what),
 		Print: func(w io.Writer) error { return output.PlacementPlan(w, &op.Status) }}
 	p.Apply = func() error {
 		if err := op.Start(ctx); err != nil {

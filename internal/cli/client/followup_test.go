@@ -1,6 +1,7 @@
 package client
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -37,6 +38,8 @@ func TestConnectHints(t *testing.T) {
 		"see tidemark storage strays list",
 		"run: tidemark features upgrade --feature kraft.version=1@",
 		"see tidemark mirrors describe dr@",
+		"see tidemark mirrors list@, tidemark replicas --links@ or tidemark durability@.",
+		"tidemark mirrors describe on its cluster lists any gap",
 		"use tidemark mirrors alter#@ --exclude-groups. Or run tidemark mirrors resume# --rebuild@.",
 		"run tidemark mirrors revert#@; if the clients have moved, run tidemark mirrors failback on the source",
 		"run tidemark mirrors revert on the promoted cluster",
@@ -46,6 +49,26 @@ func TestConnectHints(t *testing.T) {
 		want := strings.NewReplacer("@", " --bootstrap-server h:1 --command-config FILE", "#", " dr").Replace(text)
 		if got := ConnectHints(c, strings.NewReplacer("@", "", "#", "").Replace(text)); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestConnectHintsForTheAdminAPI(t *testing.T) {
+	const text = "run tidemark replicas --broker 2%s, then tidemark racks relax%s."
+	for flag, want := range map[string][2]string{
+		"--http=h:1":                        {" --http h:1", ""},
+		"--http=https://ann:hunter%402@h:1": {" --http https://ann:PASSWORD@h:1", ""},
+		"--profile=prod":                    {" --profile prod", " --profile prod"},
+		"--watch":                           {}, // the active profile applies to the next command too
+	} {
+		c, f := new(cobra.Command), new(StateFlags)
+		f.Add(c)
+		f.address = "https://saved:secret@h:2" // as ApplyProfile sets it
+		if err := c.ParseFlags([]string{flag}); err != nil {
+			t.Fatal(err)
+		}
+		if got := ConnectHints(c, fmt.Sprintf(text, "", "")); got != fmt.Sprintf(text, want[0], want[1]) {
+			t.Errorf("%s: %s", flag, got)
 		}
 	}
 }

@@ -54,7 +54,8 @@ and are listed.`,
 
 func planRelaxation(ctx context.Context, admin *ops.Admin, topic string) (change.Plan, error) {
 	r, err := admin.PlanRackRelaxation(ctx, topic)
-	plan := change.Plan{JSON: r, Apply: func() error { return nil }, Print: func(w io.Writer) error { return printRelaxation(w, r) }}
+	plan := change.Plan{JSON: r, HasHints: true, Apply: func() error { return nil },
+		Print: func(w io.Writer) error { return printRelaxation(w, r) }}
 	if err != nil || len(r.Topics) == 0 {
 		return plan, err
 	}

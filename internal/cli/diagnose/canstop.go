@@ -146,7 +146,7 @@ func (f *canStopFlags) conclude(env command.Env, v forecast.Verdict, err error) 
 	if f.Output == "json" {
 		err = output.JSON(env.Out, v)
 	} else {
-		err = printMayStop(env.Out, v)
+		err = printMayStop(env.WithHints(env.Out), v)
 	}
 	if err == nil && !v.May {
 		return command.Reported(errMustNotStop)

@@ -2,12 +2,27 @@ package diagnose
 
 import (
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"tidemark/internal/cli/command"
 	"tidemark/internal/explain"
 	"tidemark/internal/legible"
 	"tidemark/test/shellwords"
 )
+
+func TestOmittedLinksAreSuggestedWithTheConnection(t *testing.T) {
+	var link explain.ReplicationLink
+	link.RTTMs = 100
+	var out strings.Builder
+	env := command.Env{Out: &out, ConnectHints: strings.NewReplacer("--links", "--links --http h:1").Replace}
+	a := explain.Answer{ReplicationLinks: slices.Repeat([]explain.ReplicationLink{link}, linksListed+1)}
+	if err := printSummary(env, a, 80, time.Now()); err != nil || !strings.Contains(out.String(), "tidemark replicas --links --http h:1") {
+		t.Error(err, &out)
+	}
+}
 
 func TestConnectionFlagsLeaveQuotedNamesIntact(t *testing.T) {
 	for _, name := range append(shellwords.Awkward(), "a; --bootstrap-server b") {

@@ -78,9 +78,9 @@ restarts.`,
 					return output.JSON(env.Out, a)
 				}
 				if width := f.summaryWidth(env); width > 0 {
-					return printSummary(env.Out, a, width, time.Now())
+					return printSummary(env, a, width, time.Now())
 				}
-				return printAnswer(env.Out, a, time.Now())
+				return printAnswer(env.WithHints(env.Out), a, time.Now())
 			})
 		},
 	}

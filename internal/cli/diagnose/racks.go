@@ -17,7 +17,6 @@ import (
 	"tidemark/internal/cli/output"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
-	"tidemark/internal/legible"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
 )
@@ -90,7 +89,7 @@ func (f *racksFlags) apacheKafkaRacks(ctx context.Context) (r explain.Racks, err
 }
 
 func printRacks(env command.Env, r explain.Racks, now time.Time) error {
-	line := func(format string, args ...any) { fmt.Fprintln(env.Out, legible.Line(fmt.Sprintf(format, args...))) }
+	line := func(format string, args ...any) { fmt.Fprintln(env.Out, env.Message(fmt.Sprintf(format, args...))) }
 	line("%s", r.Sentence)
 	for _, c := range r.Causes {
 		line("  %s: %s", c.Why, c.Sentence)

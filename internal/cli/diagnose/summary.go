@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"io"
 	"math"
 	"slices"
 	"strings"
@@ -33,7 +32,7 @@ func (f *explainFlags) summaryWidth(env command.Env) int {
 }
 
 // printSummary shows the root causes, and counts the other findings. Without a problem, it shows the notes.
-func printSummary(w io.Writer, a explain.Answer, width int, now time.Time) error {
+func printSummary(env command.Env, a explain.Answer, width int, now time.Time) error {
 	var problems []explain.Finding
 	consequences, notes := 0, 0
 	for _, f := range a.Findings {
@@ -48,7 +47,7 @@ func printSummary(w io.Writer, a explain.Answer, width int, now time.Time) error
 		}
 	}
 	if len(problems) == 0 {
-		return printAnswer(w, a, now)
+		return printAnswer(env.WithHints(env.Out), a, now)
 	}
 	unknown := wrap("Unknown: ", strings.Join(a.Unknown, " "), width, 2)
 	lines, listed := summarizeAll(problems, width, answerLines-len(unknown), now)
@@ -59,7 +58,7 @@ func printSummary(w io.Writer, a explain.Answer, width int, now time.Time) error
 		omitted += ", other recent changes"
 	}
 	lines = append(lines, wrap("", "Add --details to show: "+omitted+".", width, 3)...)
-	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+	_, err := fmt.Fprintln(env.Out, strings.Join(lines, "\n"))
 	return err
 }
 

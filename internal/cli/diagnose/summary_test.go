@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/cli/command"
 	"tidemark/internal/diagnosis/incident"
 	"tidemark/internal/explain"
 )
@@ -17,7 +18,8 @@ func TestAnIncidentFitsAScreen(t *testing.T) {
 		Since: new(time.Now()), Never: true, Harm: slices.Repeat([]explain.Harm{{Sentence: "Writes wait" + long}}, 4)}
 	symptoms := slices.Repeat([]explain.Finding{{Code: explain.CodeGroupRebalancing, SymptomOf: cause.Code, Sentence: "crashed"}}, 8)
 	var now, past strings.Builder
-	_ = printSummary(&now, explain.Answer{Findings: append([]explain.Finding{cause, {Severity: explain.Note, Code: "N"}}, symptoms...),
+	env := command.Env{Out: &now}
+	_ = printSummary(env, explain.Answer{Findings: append([]explain.Finding{cause, {Severity: explain.Note, Code: "N"}}, symptoms...),
 		Unknown: []string{long}, OtherChanges: []string{long}}, 80, time.Now())
 	_ = printIncidents(&past, incident.Report{Incidents: []incident.Incident{{Cause: cause, Harm: cause.Harm, OtherFindings: symptoms}}},
 		80)
@@ -43,7 +45,7 @@ func TestANameCannotForgeACommand(t *testing.T) {
 		a := explain.Answer{Sentence: "Group " + name, Findings: []explain.Finding{{Code: explain.CodeGroupStalled,
 			Sentence: "Group " + name, Culprit: explain.Culprit{ID: name}, Evidence: map[string]any{"client": name}}}}
 		var b strings.Builder
-		_ = printSummary(&b, a, 80, time.Now())
+		_ = printSummary(command.Env{Out: &b}, a, 80, time.Now())
 		_ = printAnswer(&b, a, time.Now())
 		for line := range strings.Lines(b.String()) {
 			if strings.HasPrefix(strings.TrimSpace(line), "$") {
@@ -58,7 +60,7 @@ func TestFurtherProblemsDoNotScrollTheFirstAway(t *testing.T) {
 		Advice: strings.Repeat("check ", 30), Command: "tidemark groups describe"}
 	for problems, want := range map[int][2]int{2: {2, 0}, 3: {2, 1}, 30: {1, 11}} {
 		var b strings.Builder
-		_ = printSummary(&b, explain.Answer{Findings: slices.Repeat([]explain.Finding{f}, problems)}, 80, time.Now())
+		_ = printSummary(command.Env{Out: &b}, explain.Answer{Findings: slices.Repeat([]explain.Finding{f}, problems)}, 80, time.Now())
 		text := b.String()
 		described, listed := strings.Count(text, f.Command), strings.Count(text, "Also:")
 		counted := strings.Contains(text, andCount(problems-described-listed, "more problem"))

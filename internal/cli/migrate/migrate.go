@@ -50,9 +50,9 @@ tidemark storage check on each node.`,
 				err = output.JSON(env.Out, check)
 			default:
 				err = printNodes(env.Out, check.Status)
-				printList(env.Out, "Blockers", check.Blockers)
-				printList(env.Out, "Differences", check.Differences)
-				printList(env.Out, "Steps", check.Steps)
+				printList(env.WithHints(env.Out), "Blockers", check.Blockers)
+				printList(env.WithHints(env.Out), "Differences", check.Differences)
+				printList(env.WithHints(env.Out), "Steps", check.Steps)
 			}
 			if len(check.Blockers) > 0 {
 				err = errors.Join(err, fmt.Errorf("the migration has %s", output.Count(len(check.Blockers), "blocker")))
@@ -117,7 +117,7 @@ func newStatus(env command.Env) *cobra.Command {
 				next = "Next step: " + m.Steps[0]
 			}
 			err = printNodes(env.Out, m)
-			fmt.Fprintf(env.Out, "\n%s\n", next)
+			fmt.Fprintf(env.WithHints(env.Out), "\n%s\n", next)
 			return err
 		})
 	}

@@ -97,7 +97,7 @@ such as topics that the mirror may not read, SCRAM users and topic configs.`,
 		if t.conn.Output == "json" {
 			return output.JSON(env.Out, m)
 		}
-		return printMirror(env.Out, &m, partitions)
+		return printMirror(env.WithHints(env.Out), &m, partitions)
 	})
 	t.addTopicFlag(c)
 	c.Flags().BoolVar(&partitions, "partitions", false, "show each partition")

@@ -255,7 +255,7 @@ func (t *target) applyFailover(ctx context.Context, r mirror.Request, p *failove
 	}
 	if t.conn.Output != "json" {
 		for _, line := range p.Outcome.lines() {
-			fmt.Fprintln(t.env.Out, legible.Line(line))
+			fmt.Fprintln(t.env.Out, t.env.Message(line))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, latestTimeout)
@@ -293,7 +293,7 @@ func (t *target) failover(ctx context.Context, latest []string) error {
 	if err := p.chooseOffsets(offsets.Choices(latestShareStarts(&m)), latest); err != nil {
 		return fmt.Errorf("%w; run %s", err, t.conn.Command("groups list"))
 	}
-	c := change.Plan{JSON: p, Print: p.print, Done: "The failover has started.",
+	c := change.Plan{JSON: p, Print: p.print, HasHints: true, Done: "The failover has started.",
 		Apply: func() error { return t.applyFailover(ctx, r, p, offsets) }}
 	if t.wait.Wait {
 		c.Done = "The topics are writable. Start the clients with this cluster's address, and keep them away from the source." +

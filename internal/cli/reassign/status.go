@@ -51,7 +51,7 @@ func newStatus(env command.Env) *cobra.Command {
 			case f.Output == "json":
 				return output.JSON(env.Out, r)
 			}
-			return r.print(env.Out)
+			return r.print(env.WithHints(env.Out))
 		})
 	}
 	return c
