@@ -4,7 +4,9 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,6 +27,9 @@ var (
 // TestHistories runs new histories on all cores.
 func TestHistories(t *testing.T) {
 	level.Long(t)
+	if wanted := regexp.MustCompile(*only); !slices.ContainsFunc(actions, func(a action) bool { return wanted.MatchString(a.name) }) {
+		t.Fatalf("no action matches %q; plan_test.go lists them", *only)
+	}
 	first, began := *firstSeed, time.Now()
 	if first == 0 {
 		first = 1 + rand.Uint64N(1e9)
@@ -46,6 +51,9 @@ func TestHistories(t *testing.T) {
 }
 
 func runSeed(t *testing.T, seed uint64) {
+	if len(drawPlan(seed).drawRound(*only)) == 0 {
+		t.Skip("this seed allows none of the selected actions")
+	}
 	o := virtual.Options{Rebuild: true, Limit: *length + 30*time.Minute, Flags: []string{fmt.Sprint("-seed=", seed), "-seeds=1"}}
 	virtual.Run(t, o, func(t *testing.T) {
 		p := drawPlan(seed)

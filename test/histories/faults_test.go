@@ -19,6 +19,10 @@ func (h *history) someNodes(r *rand.Rand) []*virtual.Node {
 	return shuffled(r, h.Nodes)[:pick(r, 1, 1, 1, 2, 2, len(h.Nodes))]
 }
 
+func (h *history) allExcept(n *virtual.Node) []*virtual.Node {
+	return slices.DeleteFunc(slices.Clone(h.Nodes), func(other *virtual.Node) bool { return other == n })
+}
+
 func (h *history) startLater(r *rand.Rand, nodes ...*virtual.Node) func() {
 	return func() {
 		for _, n := range shuffled(r, nodes) {
@@ -30,6 +34,11 @@ func (h *history) startLater(r *rand.Rand, nodes ...*virtual.Node) func() {
 
 func crash(h *history, r *rand.Rand) func() {
 	nodes := h.someNodes(r)
+	if r.IntN(2) == 0 { // its unreplicated records must be truncated later
+		heal := h.separate(nodes[:1], h.allExcept(nodes[0]), false)
+		defer heal()
+		h.Pass(1500 * time.Millisecond)
+	}
 	for _, n := range nodes {
 		n.Kill()
 		h.Pass(pick(r, 0, 0, time.Second))
@@ -61,11 +70,14 @@ func (h *history) stop(n *virtual.Node) {
 }
 
 func cutPower(h *history, r *rand.Rand) func() {
-	h.explain(lostWrites...)
 	h.Expect(cluster.UnflushedFiles, `below its own high watermark`)
 	nodes := h.someNodes(r)
 	if h.plan.durability != flushed {
 		nodes = nodes[:1]
+	}
+	h.explain(lostWrites, nodes...)
+	if r.IntN(4) == 0 { // the clean shutdown marker must not be durable before the logs
+		h.stop(nodes[0])
 	}
 	for _, n := range nodes {
 		n.CutPower(pick(r, 0, 50, 95))
@@ -121,17 +133,17 @@ func delayPackets(h *history, r *rand.Rand) func() {
 }
 
 func slowDisk(h *history, r *rand.Rand) func() {
-	h.explain(stalledDisk...)
 	h.Expect(cluster.DiskStall, cluster.CutOff)
 	n, delay := pick(r, h.Nodes...), pick(r, 10*time.Millisecond, 300*time.Millisecond, 25*time.Second)
+	h.explain(stalledDisk, n)
 	h.Note("each write of %v takes %v", n, delay)
 	return n.Disk.Slow(delay)
 }
 
 func fillDisk(h *history, r *rand.Rand) func() {
-	h.explain(fullDisk...)
 	h.Expect(cluster.DiskFull)
 	n := pick(r, h.Nodes...)
+	h.explain(fullDisk, n)
 	h.Note("fill the disk of %v", n)
 	return n.Disk.Fill()
 }
@@ -139,7 +151,6 @@ func fillDisk(h *history, r *rand.Rand) func() {
 // flipByte corrupts a replica of an application's topic. It spares the second half of a segment, because no
 // checksum covers the offset and the epoch of a log's newest batch (docs/known-issues.md).
 func flipByte(h *history, r *rand.Rand) func() {
-	h.explain(slices.Concat(corruption, lostWrites)...)
 	h.Expect(cluster.Corruption, cluster.UnflushedFiles, `below its own high watermark`)
 	topic := pick(r, procedures.WorkloadTopics()...).Name
 	dir := replicaDir(topic, 0)
@@ -149,6 +160,7 @@ func flipByte(h *history, r *rand.Rand) func() {
 			if !strings.HasSuffix(e.Name, ".log") || e.Size < 1000 {
 				continue
 			}
+			h.explainInTopic(topic, slices.Concat(corruption, lostWrites), n)
 			h.flipBit(n, path.Join(dir, e.Name), r.Int64N(e.Size/2), r.IntN(8))
 			h.flipped = topic
 			return nil
@@ -195,9 +207,9 @@ var wrongSettings = []func(*virtual.Node) string{
 
 // misconfigure rolls a wrong setting out to some nodes, and later corrects it.
 func misconfigure(h *history, r *rand.Rand) func() {
-	h.explain(exit...)
 	h.Expect(cluster.CutOff)
 	nodes, setting := h.someNodes(r), pick(r, wrongSettings...)
+	h.explain(exit, nodes...)
 	for _, n := range nodes {
 		h.stop(n)
 		n.Settings = []string{setting(n)}

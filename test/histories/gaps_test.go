@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/journal"
 	"tidemark/internal/ops"
 	"tidemark/test/cluster"
 	"tidemark/test/level"
@@ -38,6 +39,48 @@ func TestGapBestLogElectionDuringARepair(t *testing.T) {
 			s.a.CutPower(0)
 			s.c.CutPower(0)
 			fetches.Release()
+		})
+	})
+}
+
+func TestGapBestLogElectionDuringARebuild(t *testing.T) {
+	level.Long(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t, "log.cleanup.policy=compact", "log.roll.ms=1000", "log.cleaner.min.cleanable.ratio=0.01",
+			"log.cleaner.delete.retention.ms=1000", "tidemark.tombstone.hold.max.ms=1000")
+		s.create(1, s.a, s.b)
+		s.wantKnownLoss("first", func() {
+			s.b.Stop()
+			s.Must(s.client.ProduceSync(t.Context(), &kgo.Record{Topic: scriptTopic, Key: []byte("deleted")}).FirstErr())
+			for range 5 { // the cleaner purges the tombstone
+				s.Pass(20 * time.Second)
+				s.write(kgo.AllISRAcks(), "filler")
+			}
+			fetches := s.hold(s.b, fetchesFromTheStart)
+			s.awaitEvent(s.b, journal.LogReset)
+			s.a.Kill()
+			s.a.ReplaceDisk()
+			s.configure("unclean.leader.election.enable", "true") // or the controller would wait for the old disk
+			fetches.Release()
+		})
+	})
+}
+
+func fetchesFromTheStart(r virtual.Request) bool {
+	return isReplicaFetch(r) && slices.ContainsFunc(r.Body.(*kmsg.FetchRequest).Topics, func(t kmsg.FetchRequestTopic) bool {
+		return t.Partitions[0].FetchOffset == 0
+	})
+}
+
+func TestGapELRIsEnabledAgainDuringAnOutage(t *testing.T) {
+	level.Long(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t)
+		s.create(2, s.a, s.b)
+		s.wantKnownLoss("committed", func() {
+			s.divergeAndCrash()
+			s.setELRVersion(0, ops.SafeDowngrade)
+			s.setELRVersion(1, ops.Upgrade)
 		})
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/journal"
 	"tidemark/test/chaos"
 	"tidemark/test/procedures"
 	"tidemark/test/virtual"
@@ -33,14 +32,13 @@ type history struct {
 
 	awaitApplication, finishApplication func() // nil unless the plan has one
 
-	explained map[journal.Kind]time.Time // since when a fault explains each protection
-	disturbed time.Time                  // of the first fault
-	restarted bool                       // by an operation
-	flipped   string                     // the topic whose replica may still be corrupt
+	causes    []cause
+	restarted bool   // by an operation
+	flipped   string // the topic whose replica may still be corrupt
 }
 
 func newHistory(t *testing.T, p plan) *history {
-	h := &history{Cluster: virtual.NewCluster(t, p.Layout), plan: p, explained: map[journal.Kind]time.Time{}}
+	h := &history{Cluster: virtual.NewCluster(t, p.Layout), plan: p}
 	h.client = h.Client()
 	h.admin, h.configurer = kadm.NewClient(h.client), h.client
 	return h
@@ -152,7 +150,7 @@ func (h *history) play(round ...action) {
 	for _, a := range round {
 		h.Note("--- %s", a.name)
 		if a.class != operation {
-			h.explain(outage...)
+			h.explain(outage)
 		}
 		if end := a.begin(h, newRandom(r.Uint64())); end != nil {
 			ends = append(ends, end)
@@ -175,6 +173,7 @@ func (h *history) play(round ...action) {
 		h.archive.check(h)
 		h.archive.checkReplicas(h)
 	}
+	h.endCauses()
 	h.Note("--- recovered")
 }
 
@@ -210,6 +209,7 @@ func (h *history) finish() {
 		h.finishApplication()
 	}
 	h.Await("the replicas differ", func(ctx context.Context) error { return h.compareReplicas(ctx, h.partitions()) })
+	h.workload.SetSparse(true)
 	h.checkProtections()
 	h.T.Log(h.workload.Sent(), "records")
 }

@@ -182,6 +182,36 @@ func TestCommitWhileELRIsDisabled(t *testing.T) {
 	})
 }
 
+// divergeAndCrash takes the partition offline. Broker a has a committed record, and b another one in a later epoch.
+func (s *script) divergeAndCrash() {
+	fetches := s.hold(s.b, isReplicaFetch)
+	s.write(kgo.LeaderAck(), "committed")
+	truncation := s.Network.Hold(s.a.Host, isReplicaFetch)
+	s.a.Stop()
+	truncation.Release()
+	fetches.Release()
+	s.awaitISR(s.b)
+	s.write(kgo.LeaderAck(), "diverged")
+	s.b.Kill()
+	s.awaitISR()
+	s.a.Start()
+	s.awaitISR(s.a)
+	s.setMinISR(1)
+	s.wantRecords("first", "committed")
+	s.Pass(20 * time.Second) // the consumer finds the leader
+	s.a.Kill()
+	s.awaitISR()
+}
+
+func TestDivergedLogHasTheHighestEpoch(t *testing.T) {
+	level.Long(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t)
+		s.create(2, s.a, s.b)
+		s.wantNoLoss(s.divergeAndCrash)
+	})
+}
+
 // newRepairScript scrubs every second, and keeps a follower's position for longer than a repair takes to stall.
 func newRepairScript(t *testing.T) *script {
 	s := newScript(t, "tidemark.scrub.bytes.per.second=1073741824", "replica.lag.time.max.ms=120000")

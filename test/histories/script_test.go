@@ -103,8 +103,7 @@ func (s *script) awaitEvent(n *virtual.Node, kind journal.Kind) {
 
 // isolate cuts a node off from the other nodes and the clients.
 func (s *script) isolate(n *virtual.Node) (heal func()) {
-	others := slices.DeleteFunc(slices.Clone(s.Nodes), func(other *virtual.Node) bool { return other == n })
-	return s.separate([]*virtual.Node{n}, others, true)
+	return s.separate([]*virtual.Node{n}, s.allExcept(n), true)
 }
 
 func hasKey(key kmsg.Key) func(virtual.Request) bool {
@@ -155,14 +154,14 @@ func (s *script) finishLoad(w *cluster.Workload) {
 	w.Finish()
 }
 
-// write produces each value in its own batch.
+// write produces each value in its own batch, and under its own key.
 func (s *script) write(acks kgo.Acks, values ...string) {
 	s.T.Helper()
 	s.Note("write %v", values)
 	cl := s.Client(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.RecordDeliveryTimeout(virtual.Patience))
 	defer cl.Close()
 	for _, v := range values {
-		s.Must(cl.ProduceSync(s.T.Context(), &kgo.Record{Topic: scriptTopic, Value: []byte(v)}).FirstErr())
+		s.Must(cl.ProduceSync(s.T.Context(), &kgo.Record{Topic: scriptTopic, Key: []byte(v), Value: []byte(v)}).FirstErr())
 	}
 }
 

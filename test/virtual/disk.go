@@ -72,7 +72,9 @@ func (d *Disk) erase() {
 }
 
 // detach leaves the goroutines of an ended process with a copy of their own.
-func (d *Disk) detach(unsyncedPercent int) {
+func (d *Disk) detach() { d.update(func() { d.files = d.files.Clone() }) }
+
+func (d *Disk) dropPageCache(unsyncedPercent int) {
 	d.update(func() { d.files = d.files.CrashClone(unsyncedPercent, rand.Uint64()) })
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"tidemark/internal/config"
 	"tidemark/internal/environ"
@@ -35,6 +36,7 @@ type Node struct {
 	mu      sync.Mutex
 	process *process // nil while it is stopped
 	exit    error
+	exits   []journal.Event
 }
 
 type process struct {
@@ -112,7 +114,7 @@ func (n *Node) serve(untilStop context.Context, p *process, c *config.Config) {
 	log := slog.New(slog.NewTextHandler(n.c.log, &slog.HandlerOptions{Level: &p.level})).With("on", n.ID)
 	server, err := node.Start(context.Background(), node.Options{Config: c, Log: log, Version: "virtual", Program: "tidemark"})
 	if err != nil {
-		n.end(p, err, keepPageCache)
+		n.end(p, err)
 		return
 	}
 	for serving := server.Serving(); ; {
@@ -121,11 +123,11 @@ func (n *Node) serve(untilStop context.Context, p *process, c *config.Config) {
 			serving = nil
 			close(p.serving)
 		case <-untilStop.Done():
-			n.end(p, server.Stop(), keepPageCache)
+			n.end(p, server.Stop())
 			return
 		case err := <-server.Failed():
 			server.Kill()
-			n.end(p, err, keepPageCache)
+			n.end(p, err)
 		case <-p.ended: // it is cut off, so this only ends its goroutines
 			c.Wiring.ControlledShutdown = false
 			_ = server.Stop()
@@ -134,11 +136,9 @@ func (n *Node) serve(untilStop context.Context, p *process, c *config.Config) {
 	}
 }
 
-const keepPageCache = 100 // percent
-
 // end cuts a process off from the log, the network and the disk. The network is first, so that the
 // process cannot acknowledge a write that the disk lacks.
-func (n *Node) end(p *process, exit error, unsyncedPercent int) {
+func (n *Node) end(p *process, exit error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process != p {
@@ -146,10 +146,11 @@ func (n *Node) end(p *process, exit error, unsyncedPercent int) {
 	}
 	if exit != nil {
 		n.c.Note("%v exits: %v", n, exit)
+		n.exits = append(n.exits, journal.Event{Kind: journal.NodeFailed, At: time.Now(), Detail: exit.Error()})
 	}
 	p.level.Set(math.MaxInt32)
 	p.sockets.exit()
-	n.Disk.detach(unsyncedPercent)
+	n.Disk.detach()
 	n.process, n.exit = nil, exit
 	close(p.ended)
 }
@@ -169,21 +170,22 @@ func (n *Node) Stop() {
 	}
 }
 
-// Kill ends the process as SIGKILL does. The page cache is then written back.
+// Kill ends the process as SIGKILL does. Its unsynced writes stay in the page cache.
 func (n *Node) Kill() {
 	if p := n.running(); p != nil {
 		n.c.Note("kill %v", n)
-		n.end(p, nil, keepPageCache)
+		n.end(p, nil)
 	}
 }
 
-// CutPower silences a running machine until Start. About unsyncedPercent of its unsynced writes survive.
+// CutPower silences a machine until Start. About unsyncedPercent of its unsynced writes survive.
 func (n *Node) CutPower(unsyncedPercent int) {
+	n.c.Note("cut the power of %v; %d%% of its unsynced writes survive", n, unsyncedPercent)
+	n.c.Network.setPower(n.Host, false)
 	if p := n.running(); p != nil {
-		n.c.Note("cut the power of %v; %d%% of its unsynced writes survive", n, unsyncedPercent)
-		n.c.Network.setPower(n.Host, false)
-		n.end(p, nil, unsyncedPercent)
+		n.end(p, nil)
 	}
+	n.Disk.dropPageCache(unsyncedPercent)
 }
 
 // Exit returns the error with which the latest process has exited by itself, or nil.
@@ -191,6 +193,13 @@ func (n *Node) Exit() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.exit
+}
+
+// Exits returns an event for each process that has exited with an error. The journal lacks failed startups and shutdowns.
+func (n *Node) Exits() []journal.Event {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.exits)
 }
 
 // Serving returns nil if the process is running and has completed its startup.

@@ -73,7 +73,7 @@ func TestEndedProcessCannotChangeTheDisk(t *testing.T) {
 	var d Disk
 	d.erase()
 	ended := d.mount()
-	d.detach(keepPageCache)
+	d.detach()
 	err := vfs.WriteFile(ended, LogDir+"/a", nil)
 	if exists, _ := vfs.Exists(d.Files(), LogDir+"/a"); exists || err != nil {
 		t.Errorf("the file exists: %v; error: %v", exists, err)

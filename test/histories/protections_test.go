@@ -1,0 +1,116 @@
+package histories
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"tidemark/internal/diagnosis/incident"
+	"tidemark/internal/explain"
+	"tidemark/internal/journal"
+	"tidemark/internal/replica"
+	"tidemark/test/virtual"
+)
+
+// The journal events of protections, by the fault that explains them.
+var (
+	outage = []journal.Kind{journal.ShrinkProposed, journal.BrokerSuspended, journal.BrokerDegraded, journal.ShutdownForced,
+		journal.UncleanElection, journal.HandoverIncomplete, journal.ReplicaStray}
+	stalledDisk = []journal.Kind{journal.DiskStalled}
+	fullDisk    = []journal.Kind{journal.DirFull, journal.MetadataDirFull, journal.DiskStalled}
+	lostWrites  = []journal.Kind{journal.UncleanLogLoss, journal.LeadershipRefused}
+	corruption  = []journal.Kind{journal.ReplicaDamaged, journal.ReplicaQuarantined, journal.ReplicaFailed}
+	exit        = []journal.Kind{journal.NodeFailed}
+	never       = []journal.Kind{journal.DirOffline, journal.RecordsLost, journal.MetadataError}
+
+	protections = slices.Concat(outage, stalledDisk, fullDisk, lostWrites, corruption, exit, never)
+)
+
+// aftermath is how long a fault explains protections after the cluster has recovered.
+const aftermath = 30 * time.Second
+
+// cause is an injected fault, with the protections that it explains.
+type cause struct {
+	kinds       []journal.Kind
+	nodes       []*virtual.Node // nil for all
+	topic       string          // "" for all
+	from, until time.Time       // until is zero during its round
+}
+
+func (c cause) overlaps(from, until time.Time) bool {
+	return !until.Before(c.from) && !from.After(c.until)
+}
+
+func (c cause) explains(n *virtual.Node, e journal.Event) bool {
+	return slices.Contains(c.kinds, e.Kind) && c.overlaps(e.At, e.At) &&
+		(c.nodes == nil || slices.Contains(c.nodes, n)) && (c.topic == "" || c.topic == e.Topic)
+}
+
+// explain declares a fault that begins now, on these nodes or else on all.
+func (h *history) explain(kinds []journal.Kind, nodes ...*virtual.Node) {
+	h.explainInTopic("", kinds, nodes...)
+}
+
+func (h *history) explainInTopic(topic string, kinds []journal.Kind, nodes ...*virtual.Node) {
+	h.causes = append(h.causes, cause{kinds: kinds, nodes: nodes, topic: topic, from: time.Now()})
+}
+
+func (h *history) endCauses() {
+	for i, c := range h.causes {
+		h.causes[i].until = cmp.Or(c.until, time.Now().Add(aftermath))
+	}
+}
+
+// isRebuild is never explained, because no fault lasts as long as tombstones are kept.
+func isRebuild(e journal.Event) bool { return e.Reason == string(replica.ReasonMissedTombstones) }
+
+func (h *history) checkProtections() {
+	h.checkIncidents()
+	reported := map[journal.Kind]bool{}
+	for _, n := range h.Nodes {
+		events := n.Events()
+		if n.Broker && len(events) == 0 {
+			h.T.Errorf("the journal of %v is empty", n)
+		}
+		for _, e := range append(events, n.Exits()...) {
+			explained := slices.ContainsFunc(h.causes, func(c cause) bool { return c.explains(n, e) })
+			if (slices.Contains(protections, e.Kind) && !explained || e.IsLoss() || isRebuild(e)) && !reported[e.Kind] {
+				reported[e.Kind] = true
+				h.T.Errorf("no fault explains %s on %v at %s: %s-%d: %v", e.Kind, n, e.At.Format(time.StampMilli), e.Topic, e.Partition, e)
+			}
+		}
+	}
+}
+
+func (h *history) checkIncidents() {
+	for _, in := range h.awaitEndOfIncidents() {
+		hurtsClients := slices.ContainsFunc(in.Harm, func(harm explain.Harm) bool { return harm.Kind != explain.HarmBacklog })
+		if h.restarted && !hurtsClients { // the replicas of a stopped broker do fall behind
+			continue
+		}
+		if !slices.ContainsFunc(h.causes, func(c cause) bool { return c.overlaps(in.Start, *in.End) }) {
+			h.T.Errorf("no fault explains the incident %s", describeIncident(in))
+		}
+	}
+}
+
+func (h *history) awaitEndOfIncidents() (all []incident.Incident) {
+	h.AwaitWithin(10*time.Minute, "listing the incidents", func(ctx context.Context) error {
+		var report incident.Report
+		err := h.Brokers[0].Get(ctx, "/v1/incidents", &report)
+		all = report.Incidents
+		for _, in := range all {
+			if in.End == nil {
+				return fmt.Errorf("no end of the incident %s", describeIncident(in))
+			}
+		}
+		return err
+	})
+	return all
+}
+
+func describeIncident(in incident.Incident) string {
+	return fmt.Sprintf("at %s: %s: %s Harm: %+v", in.Start.Format(time.Stamp), in.Cause.Code, in.Cause.Sentence, in.Harm)
+}
