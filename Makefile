@@ -45,10 +45,10 @@ deps: ## Install what the integration and long tests need; uses root or sudo
 
 SUITES = scripts/test $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) $(if $(FRESH),-fresh)
 
-test: ## Run gofmt, vet, the package tests, short simulations and a three-node cluster
+test: ## Run gofmt, the package tests, short simulations and a three-node cluster
 	@$(SUITES) quick $(SUITE)
 
-test-integration: $(if $(LIST),,deps) ## Run staticcheck, full simulations, and the end-to-end, Apache Kafka, packaging, race and chaos tests
+test-integration: $(if $(LIST),,deps) ## Run vet, staticcheck, full simulations, and the end-to-end, Apache Kafka, packaging, race and chaos tests
 	@$(SUITES) integration $(SUITE)
 
 test-long: $(if $(LIST),,deps) ## Run or resume the long tests; FRESH=1 starts again

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/record"
 	"tidemark/internal/vfs"
+	"tidemark/test/level"
 )
 
 // compactScenarios end with steps that compact; puts use few keys, so that
@@ -164,6 +165,7 @@ func values(at []kvAt, start, end model.Offset) map[string]string {
 // changes the disk. Whatever is found stands for the same table as before:
 // every key has its last value at its old offset, nothing flushed is missing.
 func TestCompactCrashSweep(t *testing.T) {
+	level.Integration(t)
 	for name, steps := range compactScenarios {
 		t.Run(name, func(t *testing.T) {
 			if n := compactSweep(t, steps); n < 30 {

@@ -29,12 +29,12 @@ func TestLoopsOfLargeRequests(t *testing.T) {
 // Allocations per request do not grow faster either. The test covers the oldest and newest version of
 // each API; with TIDEMARK_LONG, all versions and ten times as many entries.
 func TestLargeRequests(t *testing.T) {
-	sizes, long := level.Size([]int{100, 1000}, []int{1000, 10_000}), level.IsLong()
+	sizes, long := []int{100, 1000}, level.IsLong()
 	switch {
 	case os.Getenv("SIZE") != "":
 		sizes = []int{steps.Size(t)}
 	case long:
-		sizes = append(sizes, 100_000)
+		sizes = []int{1000, 10_000, 100_000}
 	}
 	c := startCrowd(t, slices.Max(sizes))
 	apis := wire.APIs()

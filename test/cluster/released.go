@@ -52,7 +52,7 @@ func BuildRelease(t testing.TB, commit string) string {
 		t.Fatalf("git checkout %s: %v\n%s", commit, err, out)
 	}
 	build := exec.Command("go", "build", "-trimpath", "-o", bin+".partial", "./cmd/tidemark")
-	build.Dir, build.Env = src, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	build.Dir, build.Env = src, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOGC=400")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building %s: %v\n%s", commit, err, out)
 	}

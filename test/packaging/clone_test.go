@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tidemark/test/cluster"
+	"tidemark/test/level"
 )
 
 // Follows the README in a fresh clone: make install, then a node starts with the bundled settings.
@@ -56,6 +57,9 @@ func TestInstallFromAClone(t *testing.T) {
 		t.Errorf("make module leaves\n%s", left)
 	}
 	in("go list -test -deps ./... >/dev/null") // finds every import
+	if !level.IsLong() {
+		return // another module path compiles every package again
+	}
 	in("make build")
 	if got := m.run("", filepath.Join(src, "bin/tidemark"), "version"); !strings.Contains(got, commit) {
 		t.Errorf("with another module path: %s, want commit %s", got, commit)

@@ -71,7 +71,8 @@ func (tr *tree) isRaced(t test) bool {
 	return tr.concurrent[t.dir] && t.dir != simulator && !sweep.MatchString(t.name)
 }
 
-var sweep = regexp.MustCompile(`Sweep|^TestLargeRequests?$|^TestLimitsOfRequests$`)
+var sweep = regexp.MustCompile(`Sweep|AtEveryStep|^TestTooMuch|^Test(LargeRequests?|Limits|OversizedTransaction|CaptureEndsAtItsSize|` +
+	`RandomProposals|FlushIntervals|AppendBatchesEqualsSeparateAppends|AbortsAreFoundInLaterSegments|WALCrashInsideOperations)$`)
 
 func (tr *tree) where(keep func(test) bool) []test { return filter(tr.tests, keep) }
 
@@ -102,7 +103,6 @@ func (tr *tree) quick() []*suite {
 		{name: "cluster", tests: tr.quickIn("test/e2e"), nodes: plainNodes},
 		{name: "lint/format", lane: background, command: []string{"scripts/gofmt"}},
 		{name: "lint/tidy", lane: background, command: []string{"go", "mod", "tidy", "-diff"}},
-		{name: "lint/vet", lane: background, env: toolEnv, command: []string{"go", "vet", "./..."}},
 		{name: "lint/web", lane: background, command: []string{"scripts/web", "check"}, needs: "npm"},
 		{name: "simulator/cluster", lane: background, repeats: "fewer seeds", flags: []string{"-seeds=200"},
 			tests: tr.quickIn(simulator)},
@@ -135,10 +135,12 @@ func (tr *tree) integration() []*suite {
 			return isPackageTest(t) && t.sized && !t.integration
 		})),
 		[]*suite{
+			{name: "lint/vet", lane: background, env: toolEnv, command: []string{"go", "vet", "./..."}},
 			{name: "lint/staticcheck", lane: background, env: toolEnv, command: []string{"scripts/staticcheck"}},
 			crossCompile("arm64"),
-			{name: "macos/fallbacks", command: []string{"scripts/portable", "test"}},
-			{name: "simulator/cluster", lane: background, tests: tr.inPackage(simulator), flags: []string{"-seeds=2000"}},
+			{name: "simulator/cluster", lane: background, tests: tr.named(simulator, "TestCluster"), flags: []string{"-seeds=2000"}},
+			{name: "simulator/features", lane: background, flags: []string{"-seeds=600"},
+				tests: filter(tr.inPackage(simulator), func(t test) bool { return t.name != "TestCluster" })},
 			{name: "simulator/mirrors", lane: background, tests: tr.inPackage(mirrorSimulator)},
 		},
 		tr.raced(tr.isRaced))
@@ -197,6 +199,7 @@ func (tr *tree) long() []*suite {
 		repeats: "the oldest Kafka release to migrate from"})
 	all = append(all, tr.raced(func(t test) bool { return !tr.isRaced(t) })...)
 	all = append(all, crossCompile("amd64")) // the same source files as arm64
+	all = append(all, &suite{name: "macos/fallbacks", command: []string{"scripts/portable", "test"}})
 	for i := range 4 {
 		all = append(all, &suite{name: fmt.Sprint("simulator/", i+1), lane: background, repeats: "more seeds",
 			tests: tr.inPackage(simulator),

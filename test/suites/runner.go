@@ -136,7 +136,7 @@ func (r *runner) prepare(ctx context.Context, s *suite) (command, env []string, 
 	command = s.command
 	if command == nil {
 		dir, names := s.tests[0].dir, []string(nil)
-		binary, err := r.build(ctx, s.race, dir, filepath.Base(dir)+".test", "test", "-c", "-vet=off")
+		binary, err := r.build(ctx, s.race, dir, filepath.Base(dir)+".test", "test", "-c", "-vet=off", "-ldflags=-w")
 		if err != nil {
 			return nil, nil, err
 		}
