@@ -137,7 +137,9 @@ func commitRecord(client *kgo.Client, r *kgo.Record) error {
 	if err := client.ProduceSync(context.Background(), r).FirstErr(); err != nil {
 		return err
 	}
-	return client.EndTransaction(context.Background(), kgo.TryCommit)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second) // or the client would retry forever
+	defer cancel()
+	return client.EndTransaction(ctx, kgo.TryCommit)
 }
 
 func (p *franzProgram) consume(topic, group, protocol, isolation string) {

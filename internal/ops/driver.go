@@ -117,7 +117,7 @@ func (d *driver) apply(ctx context.Context, moves []placement.Move) error {
 	if err := d.admin.reassign(ctx, targets, len(d.intent.Factors) > 0); err != nil || len(elect) == 0 {
 		return err
 	}
-	results, err := d.admin.adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, elect)
+	results, err := d.admin.electionClient().ElectLeaders(ctx, kadm.ElectPreferredReplica, elect)
 	for _, partitions := range results {
 		for _, r := range partitions {
 			if r.Err != nil && !errors.Is(r.Err, kerr.ElectionNotNeeded) {

@@ -20,7 +20,7 @@ func (a *Admin) ElectLeaders(ctx context.Context, unclean bool,
 	if unclean {
 		how = kadm.ElectLiveReplica
 	}
-	results, err := a.adm.ElectLeaders(ctx, how, set)
+	results, err := a.electionClient().ElectLeaders(ctx, how, set)
 	outcomes := map[model.TopicPartition]error{}
 	for _, topic := range results {
 		for _, r := range topic {
@@ -31,4 +31,11 @@ func (a *Admin) ElectLeaders(ctx context.Context, unclean bool,
 		}
 	}
 	return outcomes, err
+}
+
+// electionClient has the protocol's default timeout for ElectLeaders. That of kadm is too short for elections in waves.
+func (a *Admin) electionClient() *kadm.Client {
+	adm := kadm.NewClient(a.cl)
+	adm.SetTimeoutMillis(60_000)
+	return adm
 }

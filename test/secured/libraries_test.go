@@ -22,7 +22,7 @@ func puts(password, mechanism, right, certificate, token string) map[string]stri
 }
 
 var franz = library{"franz-go", askFranz, puts("SASL_AUTHENTICATION_FAILED", "UNSUPPORTED_SASL_MECHANISM", "TOPIC_AUTHORIZATION_FAILED",
-	"certificate required", "unexpected data in oauth response")}
+	"certificate required", "invalid_token")}
 
 // libraries returns the client libraries to test: all of them in the long form.
 func libraries(t *testing.T) []library {

@@ -86,7 +86,7 @@ func (f *Flags) Options() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts := []kgo.Opt{kgo.ClientID("tidemark-cli"), kgo.Dialer((&dialer{open: open}).dial),
+	opts := []kgo.Opt{kgo.ClientID("tidemark-cli"), kgo.Dialer((&dialer{open: open}).dial), kgo.RetryTimeoutFn(retryTimeout),
 		kgo.MetadataMinAge(reprobeTimeout)} // a new leader is looked for as soon as the old one fails
 	if c.ID != "" {
 		opts = append(opts, kgo.ClientID(c.ID))
