@@ -72,6 +72,8 @@ func (b Brokers) Failover(ctx context.Context, topic string, limit, patience tim
 		case killed.IsZero():
 			if g.Acked > 1 { // the first includes finding the leader
 				g.Before = max(g.Before, gap)
+			} else {
+				begin = now
 			}
 			if now.Sub(begin) > steady {
 				kill()
