@@ -58,7 +58,9 @@ func (f fault) run(t *testing.T) {
 		g.queried = n
 	}
 	g.restarted = append(g.restarted, n)
-	g.lostQuorum = f.restartLosesQuorum
+	if f.restartLosesQuorum {
+		g.lostQuorum = time.Now()
+	}
 	n.Stop()
 	c.Pass(2 * time.Second)
 	n.Start()
@@ -98,7 +100,7 @@ type grader struct {
 	cause      *regexp.Regexp
 	queried    *virtual.Node
 	restarted  []*virtual.Node // without maintenance mode, so each may have an incident
-	lostQuorum bool            // during a restart
+	lostQuorum time.Time       // when a restart lost it, or zero
 }
 
 // describe returns "CODE KIND ID (RESOURCE): SENTENCE".
@@ -132,8 +134,8 @@ func (g *grader) query(when string) (answer explain.Answer, _ []incident.Inciden
 func (g *grader) isCause(f explain.Finding) bool { return g.cause.MatchString(describe(f)) }
 
 func (g *grader) isRestart(in incident.Incident) bool {
-	if g.lostQuorum && in.Cause.Code == explain.CodeNoController {
-		return in.End != nil
+	if !g.lostQuorum.IsZero() && in.Cause.Code == explain.CodeNoController {
+		return in.End != nil && in.End.After(g.lostQuorum)
 	}
 	codes := []explain.Code{explain.CodeBrokerStopping, explain.CodeBrokerDown, explain.CodeBrokerStarting}
 	return in.End != nil && slices.Contains(codes, in.Cause.Code) &&
