@@ -18,10 +18,7 @@ import (
 	"tidemark/test/virtual"
 )
 
-var (
-	noOpInterval = flag.String("no-op-ms", "", "metadata.max.idle.interval.ms of the idle cluster; its no-ops cost much of the CPU time")
-	dayLength    = flag.Duration("day", 24*time.Hour, "the length of a day in TestEightIdleDays, in whole minutes")
-)
+var dayLength = flag.Duration("day", 24*time.Hour, "the length of a day in TestEightIdleDays, in whole minutes")
 
 // TestEightIdleDays passes the default retention of records, offsets, producer IDs and transactional IDs.
 func TestEightIdleDays(t *testing.T) {
@@ -53,11 +50,7 @@ const quietTopic, dailyTopic = "quiet", "daily"
 
 func idle(t *testing.T, day time.Duration) {
 	virtual.Run(t, virtual.Options{Limit: 8*day + time.Hour}, func(t *testing.T) {
-		settings := scaledSettings(day)
-		if *noOpInterval != "" {
-			settings = append(settings, "metadata.max.idle.interval.ms="+*noOpInterval)
-		}
-		h := newHistory(t, plan{Layout: virtual.Layout{Nodes: 3, Settings: settings}, calm: true})
+		h := newHistory(t, plan{Layout: virtual.Layout{Nodes: 3, Settings: scaledSettings(day)}, calm: true})
 		h.Start()
 		_, err := h.admin.CreateTopics(t.Context(), 1, replicationFactor, nil, quietTopic, dailyTopic)
 		h.Must(err)
