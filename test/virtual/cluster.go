@@ -172,6 +172,7 @@ func (c *Cluster) ClientOptions() []kgo.Opt {
 		seeds = append(seeds, n.Address(BrokerPort))
 	}
 	return []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.Dialer(c.dial), kgo.MetadataMinAge(500 * time.Millisecond),
+		kgo.MetadataMaxAge(Patience / 3), // franz-go ignores the address in a FindCoordinator response
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableClientMetrics()}
 }
 

@@ -114,13 +114,16 @@ func runBubble(t *testing.T, limit time.Duration, body func(*testing.T)) {
 			t.Log(time.Since(begin).Round(time.Second), "of virtual time")
 			pprof.StopCPUProfile()
 			if t.Failed() || !returned {
-				abort(exitFailed, "")
+				os.Exit(exitFailed)
 			}
 			os.Exit(exitPassed)
 		})
 		defer func() {
 			if r := recover(); r != nil { // the cleanup exits before package testing would print it
 				t.Errorf("panic: %v\n%s", r, debug.Stack())
+			}
+			if t.Failed() {
+				saveStacks() // before the end of the test's context stops the applications
 			}
 		}()
 		body(t)
@@ -190,6 +193,10 @@ func stacks() []byte {
 
 func abort(code int, reason string) {
 	fmt.Println(reason)
-	_ = os.WriteFile(filepath.Join(os.Getenv(dirVariable), "goroutines.txt"), stacks(), 0o644) // only a debugging aid
+	saveStacks()
 	os.Exit(code)
+}
+
+func saveStacks() {
+	_ = os.WriteFile(filepath.Join(os.Getenv(dirVariable), "goroutines.txt"), stacks(), 0o644) // only a debugging aid
 }
