@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/controller"
 	"tidemark/internal/diagnosis/incident"
 	"tidemark/internal/explain"
 	"tidemark/internal/journal"
@@ -63,6 +64,13 @@ func (h *history) endCauses() {
 	}
 }
 
+func isProtection(e journal.Event) bool {
+	if e.Kind == journal.BrokerDegraded { // its other reasons are the steps of the broker's return
+		return e.Reason == controller.BrokerIsolated.String()
+	}
+	return slices.Contains(protections, e.Kind)
+}
+
 // isRebuild is never explained, because no fault lasts as long as tombstones are kept.
 func isRebuild(e journal.Event) bool { return e.Reason == string(replica.ReasonMissedTombstones) }
 
@@ -76,7 +84,7 @@ func (h *history) checkProtections() {
 		}
 		for _, e := range append(events, n.Exits()...) {
 			explained := slices.ContainsFunc(h.causes, func(c cause) bool { return c.explains(n, e) })
-			if (slices.Contains(protections, e.Kind) && !explained || e.IsLoss() || isRebuild(e)) && !reported[e.Kind] {
+			if (isProtection(e) && !explained || e.IsLoss() || isRebuild(e)) && !reported[e.Kind] {
 				reported[e.Kind] = true
 				h.T.Errorf("no fault explains %s on %v at %s: %s-%d: %v", e.Kind, n, e.At.Format(time.StampMilli), e.Topic, e.Partition, e)
 			}
