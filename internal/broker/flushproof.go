@@ -138,7 +138,8 @@ func (f *flushProofs) write() {
 		return
 	}
 	err := cfg.FS.Remove(f.path()) // no proof is always safe
-	if err == nil {
+	// A killed process may not have synced its removal.
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = cfg.FS.SyncDir(cfg.StateDir)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

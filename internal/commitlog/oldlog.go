@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"tidemark/internal/vfs"
 )
@@ -46,6 +47,14 @@ func (l *Log) moveSegments(segments []*segment, dir string) error {
 		}
 	}
 	return l.fs.SyncDir(dir)
+}
+
+// syncMovedSegments finishes the moveSegments of a killed process. A sync of the log's directory would persist only the removals.
+func (l *Log) syncMovedSegments(dir string) error {
+	if l.o.Clean || !strings.HasPrefix(dir, oldLogDir) && !strings.HasPrefix(dir, preRepairPrefix) {
+		return nil
+	}
+	return l.fs.SyncDir(l.file(dir))
 }
 
 // HasOldLog reports whether segments from before a rebuild are still kept.

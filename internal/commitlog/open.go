@@ -171,6 +171,9 @@ func (ld *loader) tidy() error {
 			if strings.HasPrefix(e.Name, oldLogDir) {
 				ld.hasOldLog.Store(true)
 			}
+			if err := ld.syncMovedSegments(e.Name); err != nil {
+				return err
+			}
 			if err := ld.loadPreRepair(e.Name, nil); err != nil {
 				return err
 			}

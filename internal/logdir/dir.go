@@ -98,6 +98,11 @@ func openDir(ds *Dirs, l Location) (*Dir, error) {
 	if err == nil {
 		d.lastEpoch, d.clean, err = commitlog.ReadCleanShutdown(fsys, l.Path)
 	}
+	if err == nil && !d.clean { // a killed process may not have synced its new replicas' directories
+		if err = fsys.SyncDir(l.Path); vfs.IsNoSpace(err) {
+			err = nil // a full directory stays readable
+		}
+	}
 	for _, c := range []struct {
 		name string
 		into *map[model.TopicPartition]model.Offset

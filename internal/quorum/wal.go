@@ -157,6 +157,9 @@ func openWAL(fs vfs.FS, dir string) (*wal, error) {
 	if err := fs.SyncDir(path.Dir(dir)); err != nil { // a new directory must survive a crash
 		return nil, err
 	}
+	if err := fs.SyncDir(dir); err != nil { // a killed process may not have synced the newest file's name
+		return nil, err
+	}
 	names, err := w.files()
 	if err != nil {
 		return nil, err
