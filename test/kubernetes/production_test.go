@@ -35,8 +35,12 @@ func (r *release) createSecrets() []kgo.Opt {
 	return []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(user.AsSha512Mechanism())}
 }
 
-func TestUpgradeFromTheReleasedChart(t *testing.T) {
-	if !confined(t, release04) {
+func TestUpgradeFromTheReleasedChart(t *testing.T) { upgradeFrom(t, release05) }
+
+func TestUpgradeFromAnOlderChart(t *testing.T) { upgradeFrom(t, release04) }
+
+func upgradeFrom(t *testing.T, from earlier) {
+	if !confined(t, from) {
 		return
 	}
 	r := newRelease(t)

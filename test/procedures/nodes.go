@@ -40,6 +40,7 @@ var nodeProcedures = catalog{
 	{name: "upgrade", run: func(w *world) { w.rollTo(cluster.Binary(w)) }, anyRelease: true, mistakes: []mistake{splitStore},
 		needs:  func(s state) bool { return s.downgraded },
 		effect: func(s *state) { s.downgraded = false }},
+	{name: "downgrade-and-back", run: (*world).downgradeAndBack, needs: allVoters},
 	{name: "auto-create", run: (*world).autoCreate},
 	{name: "delete-records", run: func(w *world) { w.deleteRecords() }, anyRelease: true, mistakes: slips(wrongCluster),
 		effect: afterDeletion},
@@ -76,6 +77,12 @@ func (w *world) rollTo(program string) {
 		w.restartNode(w.active, n, func() { w.installRelease(n, program) })
 	}
 	w.active.program = program
+}
+
+// downgradeAndBack uses the previous release. The procedure "downgrade" uses 0.4, whose differences several mistakes need.
+func (w *world) downgradeAndBack() {
+	w.rollTo(cluster.BuildRelease(w, cluster.FifthRelease))
+	w.rollTo(cluster.Binary(w))
 }
 
 func (w *world) installRelease(n *cluster.Node, program string) {

@@ -75,6 +75,7 @@ func TestSequences(t *testing.T) {
 	if level.IsLong() {
 		names = append(slices.Sorted(maps.Keys(regressions)), "dedicated mirror drill switch+repeat failover",
 			"dedicated mirror promote failback switch", // topics that are new since the promotion keep their replication factor
+			"mirror downgrade-and-back switch", "tier-enable tier-evict downgrade-and-back move-leaders",
 			"mirror copy-disks delete-records restore-disks failover failback",
 			"mirror copy-disks delete-records restore-disks move-leaders move-leaders switch",
 			"mirror copy-disks move-leaders move-leaders restore-disks failover failback",
