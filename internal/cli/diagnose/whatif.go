@@ -16,7 +16,6 @@ import (
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/diagnosis/forecast"
-	"tidemark/internal/legible"
 	"tidemark/internal/peer"
 )
 
@@ -88,7 +87,7 @@ func (f *whatIfFlags) query(ctx context.Context) (r forecast.Report, err error) 
 }
 
 func printReport(env command.Env, r forecast.Report, asked bool) error {
-	line := func(format string, args ...any) { fmt.Fprintln(env.Out, legible.Line(fmt.Sprintf(format, args...))) }
+	line := func(format string, args ...any) { fmt.Fprintln(env.Out, env.Message(fmt.Sprintf(format, args...))) }
 	if !asked {
 		line("Partitions affected by each single failure:")
 	}
