@@ -33,7 +33,8 @@ func TestQuotaHarmsAGroupOnlyNearRetention(t *testing.T) {
 		e.Nodes[2].SlowGroups = []report.SlowGroup{{Group: "g", Topic: "t", ClientID: "app", Lag: 60_000, Consumed: 50, Produced: 100}}
 		n := e.Nodes[1]
 		n.ThrottledClients = []report.ThrottledClient{{User: c.user, ClientID: c.clientID, Quota: "consumer_byte_rate",
-			Share: cmp.Or(c.share, 0.9), DelayMs: cmp.Or(c.delayMs, 2000), History: &report.ThrottleHistory{FreeSeconds: 3000, HeldSeconds: 1200}}}
+			Share: cmp.Or(c.share, 0.9), DelayMs: cmp.Or(c.delayMs, 2000),
+			History: &report.ThrottleHistory{FreeSeconds: 3000, HeldSeconds: 1200}}}
 		n.Load = &report.Load{}
 		for _, user := range c.readers {
 			n.Load.Flows = append(n.Load.Flows, report.Flow{Kind: report.Consumed, ClientID: "app", Principal: "User:" + user})

@@ -68,10 +68,13 @@ func (tr *tree) isRaced(t test) bool {
 	if t.dir == "internal/commitlog" {
 		return t.spawns
 	}
+	if t.dir == "internal/api/groups" && t.name == "TestLimits" {
+		return false
+	}
 	return tr.concurrent[t.dir] && t.dir != simulator && !sweep.MatchString(t.name)
 }
 
-var sweep = regexp.MustCompile(`Sweep|AtEveryStep|^TestTooMuch|^Test(LargeRequests?|Limits|OversizedTransaction|CaptureEndsAtItsSize|` +
+var sweep = regexp.MustCompile(`Sweep|AtEveryStep|^TestTooMuch|^Test(LargeRequests?|OversizedTransaction|CaptureEndsAtItsSize|` +
 	`RandomProposals|FlushIntervals|AppendBatchesEqualsSeparateAppends|AbortsAreFoundInLaterSegments|WALCrashInsideOperations)$`)
 
 func (tr *tree) where(keep func(test) bool) []test { return filter(tr.tests, keep) }

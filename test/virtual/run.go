@@ -13,6 +13,7 @@ import (
 	"runtime/metrics"
 	"runtime/pprof"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -114,7 +115,7 @@ func runBubble(t *testing.T, limit time.Duration, body func(*testing.T)) {
 			t.Log(time.Since(begin).Round(time.Second), "of virtual time")
 			pprof.StopCPUProfile()
 			if t.Failed() || !returned {
-				os.Exit(exitFailed)
+				abort(exitFailed, "")
 			}
 			os.Exit(exitPassed)
 		})
@@ -197,6 +198,6 @@ func abort(code int, reason string) {
 	os.Exit(code)
 }
 
-func saveStacks() {
+var saveStacks = sync.OnceFunc(func() {
 	_ = os.WriteFile(filepath.Join(os.Getenv(dirVariable), "goroutines.txt"), stacks(), 0o644) // only a debugging aid
-}
+})
