@@ -132,7 +132,7 @@ func TestRetriesOfAStarvedProducerBelongToItsQuota(t *testing.T) {
 	}{{"app", 26_000, 1}, {"app", 200, 4}, {"other", 26_000, 4}} {
 		e := observedCluster()
 		for _, name := range []string{"OUT_OF_ORDER_SEQUENCE_NUMBER", "NOT_LEADER_OR_FOLLOWER", "INVALID_PRODUCER_EPOCH"} {
-			e.fails(1, "Produce", name, "t", 6)
+			e.fails(1, "Produce", name, "t", 12)
 		}
 		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: c.client, ClientID: c.client, DelayMs: c.delayMs}}
 		if a := Explain(e, Scope{}); len(a.Findings) != c.findings || !alerts(a) {
