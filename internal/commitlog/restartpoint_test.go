@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/vfs"
+	"tidemark/test/level"
 )
 
 // countReads counts the bytes that are read from segment files.
@@ -110,6 +111,7 @@ func TestInterruptedTruncationIsNotLoggedAsCorruption(t *testing.T) {
 // TestRestartPointNeedsItsFiles damages one of the files that a restart point
 // consists of: then the whole segment is read, and nothing is missed.
 func TestRestartPointNeedsItsFiles(t *testing.T) {
+	level.Integration(t)
 	for _, c := range []struct {
 		suffix string
 		harm   func(t *testing.T, fsys vfs.FS, name string)

@@ -29,6 +29,7 @@ func TestLoopsOfLargeRequests(t *testing.T) {
 // Allocations per request do not grow faster either. The test covers the oldest and newest version of
 // each API; with TIDEMARK_LONG, all versions and ten times as many entries.
 func TestLargeRequests(t *testing.T) {
+	level.Integration(t)
 	sizes, long := []int{100, 1000}, level.IsLong()
 	switch {
 	case os.Getenv("SIZE") != "":

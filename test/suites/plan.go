@@ -27,7 +27,6 @@ type suite struct {
 	name    string
 	lane    lane
 	command []string
-	needs   string // a program without which the command is skipped
 	tests   []test // each must report a result
 	flags   []string
 	env     []string
@@ -106,7 +105,6 @@ func (tr *tree) quick() []*suite {
 		{name: "cluster", tests: tr.quickIn("test/e2e"), nodes: plainNodes},
 		{name: "lint/format", lane: background, command: []string{"scripts/gofmt"}},
 		{name: "lint/tidy", lane: background, command: []string{"go", "mod", "tidy", "-diff"}},
-		{name: "lint/web", lane: background, command: []string{"scripts/web", "check"}, needs: "npm"},
 		{name: "simulator/cluster", lane: background, repeats: "fewer seeds", flags: []string{"-seeds=200"},
 			tests: tr.quickIn(simulator)},
 		{name: "simulator/mirrors", lane: background, repeats: "fewer seeds", flags: []string{"-test.short"},
@@ -138,6 +136,7 @@ func (tr *tree) integration() []*suite {
 			return isPackageTest(t) && t.sized && !t.integration
 		})),
 		[]*suite{
+			{name: "lint/web", lane: background, command: []string{"scripts/web", "check"}},
 			{name: "lint/vet", lane: background, env: toolEnv, command: []string{"go", "vet", "./..."}},
 			{name: "lint/staticcheck", lane: background, env: toolEnv, command: []string{"scripts/staticcheck"}},
 			crossCompile("arm64"),

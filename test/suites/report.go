@@ -41,10 +41,7 @@ func (r *runner) report(suites []*suite, all *results) bool {
 				skips = append(skips, t.ID)
 			}
 		}
-		switch {
-		case res.Status == skipped:
-			skips = append(skips, s.name)
-		case res.Status == failed:
+		if res.Status == failed {
 			failures = append(failures, s.name+failedTests)
 			if failedTests == "" { // a linter, a build or a crash
 				count[failed]++

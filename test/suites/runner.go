@@ -94,10 +94,6 @@ func (r *runner) run(ctx context.Context, suites []*suite, jobs int, record func
 // runSuite returns the suite's result, and the output that explains its failures.
 func (r *runner) runSuite(ctx context.Context, s *suite) (result, string) {
 	res := result{Suite: s.name, Commit: r.commit, Status: passed}
-	if _, err := exec.LookPath(s.needs); s.needs != "" && err != nil {
-		res.Status = skipped
-		return res, fmt.Sprintf("%s needs %s; make deps installs it\n", s.name, s.needs)
-	}
 	events := newEvents(r.tree.module)
 	untrack := r.track(s, events)
 	defer untrack()

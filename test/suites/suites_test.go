@@ -41,7 +41,7 @@ func TestShortFormsRunInFullAtTheIntegrationLevel(t *testing.T) {
 			full[x.id()] = full[x.id()] || !slices.Contains(s.flags, "-test.short")
 		}
 	}
-	for _, id := range []string{"internal/node.TestLargeRequests", "internal/sim.TestCluster", "internal/sim/mirrors.TestMirrors"} {
+	for _, id := range []string{"internal/broker.TestRandomClusters", "internal/sim.TestCluster", "internal/sim/mirrors.TestMirrors"} {
 		if !full[id] {
 			t.Errorf("%s does not run in full", id)
 		}
