@@ -33,6 +33,7 @@ func TestOnlyPortableCompressionIsAccepted(t *testing.T) {
 	}{
 		{"legacy LZ4", LZ4, frame(plain.Payload(), lz4.LegacyOption(true))},
 		{"a skippable LZ4 frame", LZ4, append(skipped, frame(plain.Payload())...)},
+		//lint:ignore SA1019 producers still use this encoder
 		{"S2", Snappy, s2.EncodeBest(nil, plain.Payload())},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

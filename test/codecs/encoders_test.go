@@ -130,6 +130,7 @@ func snappies(t *testing.T, p []byte) map[string][]byte {
 	}
 	for name, encode := range map[string]func(dst, src []byte) []byte{
 		"plain": s2.EncodeSnappy, "better": s2.EncodeSnappyBetter, "best": s2.EncodeSnappyBest,
+		//lint:ignore SA1019 producers still use these encoders
 		"S2": s2.Encode, "S2, better": s2.EncodeBetter, "S2, best": s2.EncodeBest,
 	} {
 		all[name] = encode(nil, p)
