@@ -51,10 +51,13 @@ func (l *Log) moveSegments(segments []*segment, dir string) error {
 
 // syncMovedSegments finishes the moveSegments of a killed process. A sync of the log's directory would persist only the removals.
 func (l *Log) syncMovedSegments(dir string) error {
-	if l.o.Clean || !strings.HasPrefix(dir, oldLogDir) && !strings.HasPrefix(dir, preRepairPrefix) {
+	if l.o.Clean || dir != oldLogDir+vfs.TempSuffix && !strings.HasPrefix(dir, preRepairPrefix) {
 		return nil
 	}
-	return l.fs.SyncDir(l.file(dir))
+	if err := l.fs.SyncDir(l.file(dir)); !vfs.IsNoSpace(err) {
+		return err
+	}
+	return nil // a log on a full disk stays readable
 }
 
 // HasOldLog reports whether segments from before a rebuild are still kept.
