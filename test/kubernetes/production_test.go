@@ -49,7 +49,8 @@ func upgradeFrom(t *testing.T, from earlier) {
 	r.startLoad(client...)
 	r.rejects(mistyped, "log.retention.hours")
 	r.apply(`--set config.num\.partitions=2`) // the released image, whose tag does not show its release
-	if strings.Contains(r.run("kubectl get configmap tidemark -o jsonpath={.data}"), "num.partitions") {
+	// Only the pods of 0.4 read their settings from the ConfigMap.
+	if from == release04 && strings.Contains(r.run("kubectl get configmap tidemark -o jsonpath={.data}"), "num.partitions") {
 		t.Error("the old pods received the new settings")
 	}
 	r.apply("--set image.tag=test")
