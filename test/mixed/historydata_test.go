@@ -149,7 +149,9 @@ func (h *history) transaction(stage string, end *kgo.TransactionEndTry) {
 	h.must(cl.BeginTransaction())
 	h.send(cl, stage, end != nil && *end == kgo.TryCommit, "transactions", "mixed")
 	if end != nil {
-		h.must(cl.EndTransaction(context.Background(), *end))
+		ctx, cancel := context.WithTimeout(h.t.Context(), historyLimit)
+		defer cancel()
+		h.must(cl.EndTransaction(ctx, *end))
 	}
 }
 
