@@ -67,13 +67,12 @@ func TestUpgradeWhileAPodIsPending(t *testing.T) {
 		pods = r.pods()
 		r.run(upgrade(fmt.Sprintf(repair, "reserved")))
 		r.shows(status, waiting)
-		r.run("kubectl delete controllerrevisions -l " +
-			"app.kubernetes.io/instance=tidemark,app.kubernetes.io/name=tidemark")
+		deleteHistory, replacePod, _ := strings.Cut(r.section("Repair a pod that is not ready")(), "\n")
+		r.paste(deleteHistory)
 		if r.pods() != pods {
 			t.Fatal("a pod was deleted while tidemark-0 was Pending")
 		}
-		r.run("kubectl delete pod tidemark-0" + inTime)
-		r.awaitRollout()
+		r.paste(replacePod)
 		r.prints(status, "1 new pods have been updated")
 
 		r.apply("--set upgrade.manual=false")
@@ -189,11 +188,13 @@ func TestGrowVolumes(t *testing.T) {
 		pods := r.pods()
 		r.rejects("--reset-values", "--reuse-values")
 		r.rejects("--set persistence.size=30Gi", "--cascade=orphan")
-		for _, claim := range strings.Fields(r.run("kubectl get pvc -o name")) {
-			r.run("kubectl patch " + claim + ` -p {"spec":{"resources":{"requests":{"storage":"30Gi"}}}}`)
+		next := r.section("Grow the volumes")
+		growClaim := next()
+		for id := range 3 {
+			r.paste(growClaim, "tidemark-0", fmt.Sprint("tidemark-", id))
 		}
-		r.run("kubectl delete statefulset tidemark --cascade=orphan")
-		r.apply("--set persistence.size=30Gi")
+		r.paste(next())
+		r.awaitRollout()
 		r.shows("kubectl get statefulset/tidemark -o jsonpath={.spec.volumeClaimTemplates}", "30Gi")
 		if r.pods() != pods {
 			t.Error("the procedure restarted a pod")

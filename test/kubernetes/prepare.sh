@@ -4,7 +4,8 @@ umask 022
 dir=$1 tools=$2 suite=$3 binary=$4 user=$5
 lab=$dir/root/lab
 
-mkdir -p "$lab/bin"
+mkdir -p "$lab/bin" "$dir/root/docs/operations"
+cp docs/operations/kubernetes*.md "$dir/root/docs/operations"
 # The cluster's user cannot enter the cache. The tools remain root's, because they may be hard links into it.
 cp -al "$tools" "$dir/tools" 2>/dev/null || cp -aT "$tools" "$dir/tools"
 cp "$suite" "$lab/bin/suite"

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tidemark/test/cluster"
+	"tidemark/test/runbook"
 	"tidemark/test/wait"
 )
 
@@ -21,9 +22,14 @@ func TestRecoverTheQuorum(t *testing.T) {
 		r.run("kubectl cordon a1 b1 c1")
 		r.run("kubectl delete pvc data-tidemark-1 data-tidemark-2 --wait=false")
 		r.run("kubectl delete pod tidemark-1 tidemark-2 --grace-period 1" + inTime)
+		r.awaitPod(1, isPending)
+		r.awaitPod(2, isPending)
 
-		r.hold("[0,1,2]")
-		r.run(offline + "quorum recover --stopped 1,2 --yes" + serverSettings)
+		next := r.section("Recover a lost quorum")
+		r.paste(next())
+		r.run("kubectl uncordon a1 b1 c1")
+		r.awaitHeld("tidemark-0")
+		r.paste(next())
 		r.run(upgrade("--set-json hold=[1,2]"))
 		r.awaitPod(0, isReady)
 		r.apply("--set-json hold=[]")
@@ -35,15 +41,16 @@ func TestRecoverTheQuorum(t *testing.T) {
 
 func TestOfflineCommandsAndALostVolume(t *testing.T) {
 	underLoad(t, "replicas=3", func(r *release) {
-		r.hold("[0]")
-		r.run(offline + "storage check" + serverSettings)
+		next := r.section("Run offline commands")
+		r.paste(next())
+		r.awaitHeld("tidemark-0")
+		r.paste(next())
 		r.run(offline + "storage strays list" + serverSettings)
 		r.busybox("hold", "mv "+volume+"data/__cluster_metadata-0 "+volume+"old-metadata")
 		r.awaitPod(0, "jsonpath={.status.ephemeralContainerStatuses[0].state.terminated.reason}=Completed")
 		r.writable()
 
-		r.run("kubectl delete pvc data-tidemark-0 --wait=false")
-		r.run("kubectl delete pod tidemark-0" + inTime)
+		r.paste(r.section("Replace a lost volume")(), "tidemark-1", "tidemark-0")
 		r.apply("--set-json hold=[]")
 		cluster.WaitISR(t, bootstrap, "orders", 3, patience)
 	})
@@ -52,16 +59,14 @@ func TestOfflineCommandsAndALostVolume(t *testing.T) {
 // shell attaches a container to a held pod, and returns the start of a command line that runs in it.
 func (r *release) shell(pod string) string {
 	r.t.Helper()
-	r.shows("kubectl logs "+pod+" -c hold", "is held")
+	r.awaitHeld(pod)
 	return r.attach(pod, "hold")
 }
 
 func (r *release) attach(pod, target string) string {
 	r.t.Helper()
-	r.run("kubectl debug " + pod + " -c shell --profile restricted --image localhost/pause:1 --image-pull-policy Never --target " + target)
-	shell := "kubectl exec -i " + pod + " -c shell -- /bin/busybox "
-	r.shows(shell+"true", "")
-	return shell
+	r.paste(runbook.Blocks(r.t, recoveryPage, "Copy files")[0], "tidemark-0", pod, "--target hold", "--target "+target)
+	return "kubectl exec -i " + pod + " -c shell -- /bin/busybox "
 }
 
 // pipe runs a command line that has redirections.
@@ -73,15 +78,19 @@ func (r *release) pipe(line string) {
 func TestRestoreAFileLevelBackup(t *testing.T) {
 	underLoad(t, "replicas=3", func(r *release) {
 		const pods = "tidemark-0 tidemark-1 tidemark-2"
+		next := r.section("Copy files")
+		attach, save, restore := next(), next(), next()
 		r.run(upgrade("--set-json hold=[0,1,2]"))
 		r.run("kubectl delete pod " + pods + inTime)
 		for pod := range strings.FieldsSeq(pods) {
-			r.pipe(fmt.Sprintf("%star -c -C %s data >%s.tar", r.shell(pod), volume, pod))
+			r.awaitHeld(pod)
+			r.paste(attach+save, "tidemark-0", pod)
 		}
 		r.run("kubectl delete pvc --all --wait=false")
 		r.run("kubectl delete pod " + pods + inTime)
 		for pod := range strings.FieldsSeq(pods) {
-			r.pipe(fmt.Sprintf("%star -x -C %s <%s.tar", r.shell(pod), volume, pod))
+			r.awaitHeld(pod)
+			r.paste(attach+restore, "tidemark-0", pod)
 		}
 		r.apply("--set-json hold=[]")
 	})

@@ -138,13 +138,9 @@ func (r *release) busybox(container, line string) {
 		container + " -- /bin/busybox " + line)
 }
 
-// hold stops the first pod's node, and keeps the given nodes from starting.
-func (r *release) hold(ids string) {
+func (r *release) awaitHeld(pod string) {
 	r.t.Helper()
-	r.run(upgrade("--set-json hold=" + ids))
-	r.run("kubectl uncordon a1 b1 c1")
-	r.run("kubectl delete pod tidemark-0" + inTime)
-	r.shows("kubectl logs tidemark-0 -c hold", "is held")
+	r.shows("kubectl logs "+pod+" -c hold", "is held")
 }
 
 func (r *release) startLoad(opts ...kgo.Opt) {

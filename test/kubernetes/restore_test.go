@@ -32,8 +32,13 @@ const (
 // prints runs a command once, and checks its output.
 func (r *release) prints(line, text string) {
 	r.t.Helper()
-	if out := r.run(line); !strings.Contains(out, text) {
-		r.t.Fatalf("%s: no %q in:\n%s", line, text, out)
+	r.contains(r.run(line), text)
+}
+
+func (r *release) contains(out, text string) {
+	r.t.Helper()
+	if !strings.Contains(out, text) {
+		r.t.Fatalf("no %q in:\n%s", text, out)
 	}
 }
 
@@ -91,16 +96,15 @@ func TestRestoreFromABackupAndTieredStorage(t *testing.T) {
 	r.prints("kubectl exec tidemark-0 -- tidemark backup verify "+backups, "is intact")
 
 	id := r.run("kubectl exec tidemark-0 -- tidemark storage random-uuid")
-	r.pipe("helm get values tidemark -o yaml >values.yaml")
-	r.run("helm uninstall tidemark")
-	r.run("kubectl delete pvc data-tidemark-0 data-tidemark-1 data-tidemark-2" + inTime)
-	r.run("helm install tidemark /lab/chart -f values.yaml --set clusterId=" + id + ",upgrade.manual=false --set-json hold=[]")
-	r.awaitRollout()
+	next := r.section("Restore the cluster")
+	r.paste(next())
+	r.paste(next(), "=ID", "="+id)
 	r.awaitBrokers()
 	r.run(tidemark("tiered recover " + store + " --dry-run"))
-	r.prints(tidemark("tiered recover "+store+" --yes"), "Recovered 2 topics")
+	recoverTiered, restore, _ := strings.Cut(next(), "\n")
+	r.contains(r.paste(recoverTiered), "Recovered 2 topics")
 	cluster.WantCommitted(t, bootstrap, "history", 0, "a", "b")
-	r.prints(tidemark("backup restore "+backups+" --suspend-retention --rewind-groups --yes"), "Restored and verified")
+	r.contains(r.paste(restore), "Restored and verified")
 	r.write("history", "new")
 	cluster.WantCommitted(t, bootstrap, "history", 0, "a", "b", "only in the backup", "new")
 	cluster.WantCommitted(t, bootstrap, "single", 0, "a", "b", "new")
@@ -159,7 +163,7 @@ func TestRestoreAStray(t *testing.T) {
 		cluster.CreateAssigned(t, bootstrap, "rescued", 3)
 		r.run(upgrade("--set-json hold=[3]"))
 		r.run("kubectl delete pod tidemark-3" + inTime)
-		r.shows("kubectl logs tidemark-3 -c hold", "is held")
+		r.awaitHeld("tidemark-3")
 		r.prints("kubectl exec tidemark-3 -c hold -- tidemark storage strays restore --all --topic rescued --yes"+serverSettings,
 			"Restored 1 stray")
 		r.apply("--set-json hold=[]")
@@ -180,11 +184,10 @@ func TestRepairMetadata(t *testing.T) {
 	r.awaitBrokers()
 
 	r.prints(tidemark("metadata repair --dry-run"), "Remove config")
-	r.run(tidemark("metadata repair --save /var/lib/kafka/removed.json --yes"))
+	r.attach("tidemark-0", "tidemark")
+	r.paste(r.section("Repair metadata")())
 	var saved []struct{ Fields struct{ Value string } }
-	shell := r.attach("tidemark-0", "tidemark")
-	file := r.run(shell + "cat " + volume + "removed.json")
-	r.run(shell + "rm " + volume + "removed.json")
+	file := r.run("cat removed.json")
 	if err := json.Unmarshal([]byte(file), &saved); err != nil || len(saved) != 1 || saved[0].Fields.Value != value {
 		t.Errorf("the file lacks the removed value: %v: %.300s", err, file)
 	}
