@@ -69,6 +69,33 @@ func TestIdleFollowerIsCreditedWithItsSession(t *testing.T) {
 	}
 }
 
+// A reconnecting follower has the whole lag time, however long the partition has been idle.
+func TestIdleFollowerIsCreditedWithAnEndedSession(t *testing.T) {
+	h := newHost(t)
+	h.lead(0, 1, 2)
+	s := session.New(2, true, h.now)
+	e := s.SetPosition(session.Key{Partition: 3}, session.Position{})
+	h.p.Subscribe(e)
+	h.acked(2, 0)
+	h.now = h.now.Add(10 * time.Minute)
+	s.Touch(h.now)
+	h.p.Tick()
+	h.p.Unsubscribe(e)
+	h.now = h.now.Add(time.Second)
+	h.append(Append{}, "a")
+	if c := h.p.State().Followers[0].Condition; c.SinceFetch != time.Second || len(c.Causes) > 0 {
+		t.Errorf("the follower is %v, %v after its last fetch", c, c.SinceFetch)
+	}
+	for want := range 2 {
+		h.p.Tick()
+		h.perform()
+		if len(h.proposals) != want {
+			t.Fatalf("%d ISR shrinks, want %d", len(h.proposals), want)
+		}
+		h.now = h.now.Add(10 * time.Second)
+	}
+}
+
 // An idle node looks at each partition that it leads several times a minute.
 func TestTickOfAnIdlePartitionTakesNoMemory(t *testing.T) {
 	h := newHost(t)

@@ -129,7 +129,7 @@ func (l *Leader) facts(f *remoteReplica, sessions SessionTimes, now time.Time) F
 	out := FollowerFacts{
 		At: now, ID: f.id, LEO: f.leo, LeaderEnd: l.leo, LogStart: f.logStart, LagTimeMax: l.lagMax,
 		InISR: f.committed, InMaximalISR: f.maximal, Eligible: f.eligible(status), CaughtUp: l.caughtUp(f, now),
-		LastFetch: latest(f.lastFetch, sessions.LastFetch(f.id)), LastCaughtUp: f.lastCaughtUp, LastAdvance: f.lastAdvance,
+		LastFetch: latest(f.lastFetch, f.lastSessionFetch(sessions)), LastCaughtUp: f.lastCaughtUp, LastAdvance: f.lastAdvance,
 		BrokerEpoch: f.brokerEpoch, Broker: status,
 		DirOffline: slices.Contains(l.dead, f.id), Removing: slices.Contains(l.removing, f.id),
 		ISRChangePending: l.isr.Proposal() != nil,

@@ -129,6 +129,7 @@ type remoteReplica struct {
 	logStart        model.Offset
 	lastFetch       time.Time
 	lastFetchLEO    model.Offset // the leader's LEO at that fetch
+	earlierSession  time.Time    // its last fetch in a session that may have ended
 	flights         []flight     // nil unless it pipelines; see flights.go
 	lastCaughtUp    time.Time
 	lastAdvance     time.Time // when leo last grew
@@ -244,6 +245,20 @@ func (l *Leader) Appended(leo model.Offset, sessions SessionTimes, now time.Time
 	var eff Effects
 	l.advanceHWBy(&eff, mover{id: l.self, phase: AckFlush}, now)
 	return eff
+}
+
+// SessionEnding must be called before the partition leaves a follower's fetch session, which is the only record
+// of an idle follower's fetches.
+func (l *Leader) SessionEnding(sessions SessionTimes) {
+	l.credit(sessions)
+	for i := range l.followers {
+		f := &l.followers[i]
+		f.earlierSession = f.lastSessionFetch(sessions)
+	}
+}
+
+func (f *remoteReplica) lastSessionFetch(sessions SessionTimes) time.Time {
+	return latest(f.earlierSession, sessions.LastFetch(f.id))
 }
 
 func (l *Leader) credit(sessions SessionTimes) {
