@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"regexp"
@@ -40,5 +41,9 @@ func (r *release) paste(block string, replacements ...string) string {
 	}
 	block = strings.NewReplacer(replacements...).Replace(block)
 	r.t.Log(time.Now().Format(time.TimeOnly), block)
-	return mustRun(r.t, exec.Command("bash", "-e", "-c", inLab.Replace(script+block)))
+	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "bash", "-e", "-c", inLab.Replace(script+block))
+	cmd.WaitDelay = time.Second
+	return mustRun(r.t, cmd)
 }
