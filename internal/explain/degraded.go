@@ -97,7 +97,7 @@ func checkPauses(q *inquiry) {
 
 // isWaitedFor reports whether a broker's own requests are slow, or leaders wait long for it.
 func (q *inquiry) isWaitedFor(n *report.Node) bool {
-	return slices.ContainsFunc(n.Latencies, isElevated) || slices.Contains(q.waitedForByAnyLeader(), n.ID) ||
+	return hasElevatedLatency(n) || slices.Contains(q.waitedForByAnyLeader(), n.ID) ||
 		q.slow != nil && q.slow.Broker == n.ID
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/diagnosis/replicastate"
 	"tidemark/internal/diagnosis/report"
+	"tidemark/internal/model"
 	"tidemark/internal/placement"
 )
 
@@ -272,6 +273,46 @@ func TestTruncationAfterAnElectionIsNoIncident(t *testing.T) {
 		e.lags("t", 0, report.Follower{Broker: 2, InSync: inSync, Causes: []replicastate.Cause{replicastate.CauseDivergedTruncating}})
 		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) == inSync {
 			t.Errorf("in sync: %t: %s", inSync, lines(a.Findings))
+		}
+	}
+}
+
+func TestReportFromBeforeAJoinIsNoIncident(t *testing.T) {
+	for name, c := range map[string]struct {
+		reported model.PartitionEpoch
+		isr      []model.BrokerID
+		want     bool
+	}{
+		"it has joined since":     {4, []model.BrokerID{1, 2, 3}, false},
+		"it is still out of sync": {4, []model.BrokerID{1, 2}, true},
+		"the metadata is late":    {6, []model.BrokerID{1, 2, 3}, true},
+		"an earlier release":      {0, []model.BrokerID{1, 2, 3}, true},
+	} {
+		e := observedCluster()
+		e.lags("t", 0, report.Follower{Broker: 3, Causes: []replicastate.Cause{replicastate.CauseSlowerThanLeader}})
+		p := part(e, "t", 0)
+		p.ISR, p.PartitionEpoch, e.Nodes[1].Behind[0].PartitionEpoch = c.isr, 5, c.reported
+		if a := Explain(e, Scope{}); alerts(a) != c.want {
+			t.Errorf("%s: %s", name, lines(a.Findings))
+		}
+	}
+}
+
+func TestTransactionsAtADistanceAreNoIncident(t *testing.T) {
+	for name, c := range map[string]struct {
+		roundTrip, baseline, p99 float64
+		want                     bool
+	}{
+		"six round trips":          {20, 20, 123, false},
+		"twelve round trips":       {20, 20, 240, true},
+		"a local cluster":          {0.2, 20, 123, true},
+		"the link has become slow": {20, 2, 123, true},
+	} {
+		e := observedCluster()
+		e.link(2, anyNode, "", func(l *report.Link) { l.RTTMs = c.roundTrip })
+		e.Nodes[2].Latencies = []report.Latency{{Request: "Produce", Count: 100, P99Ms: c.p99, SustainedMs: c.p99, BaselineMs: c.baseline}}
+		if a := Explain(e, Scope{}); alerts(a) != c.want {
+			t.Errorf("%s: %s", name, lines(a.Findings))
 		}
 	}
 }

@@ -195,6 +195,9 @@ func (q *inquiry) collect() {
 					f = &b.Followers[k]
 				}
 			}
+			if f != nil && !f.InSync && slices.Contains(p.ISR, r) && b.Precedes(p.PartitionEpoch) { // it has joined since
+				f = nil
+			}
 			stalls := p.Stalled && slices.Contains(full, r)
 			if f != nil || slices.Contains(p.Missing, r) || stalls {
 				q.symptoms = append(q.symptoms, &symptom{p: p, replica: r, log: b, reported: f})

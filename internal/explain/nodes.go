@@ -71,7 +71,7 @@ const waitsFew = 2
 // slowWait reports whether acks=all writes wait long, or account for a rise of the leader's Produce latency.
 func (q *inquiry) slowWait(leader *report.Node, w report.Wait) bool {
 	accounts := func(l report.Latency) bool {
-		return l.Request == "Produce" && isElevated(l) && w.MeanMs >= max(l.MedianMs/2, latencyFloorMs/2)
+		return l.Request == "Produce" && isElevated(leader, l) && w.MeanMs >= max(l.MedianMs/2, latencyFloorMs/2)
 	}
 	slow := w.MeanMs >= waitLong || slices.ContainsFunc(leader.Latencies, accounts)
 	inScope := q.scope.Topic == "" || w.Topic == q.scope.Topic

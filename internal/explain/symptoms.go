@@ -274,10 +274,21 @@ const (
 	// A latency is a symptom from latencyFactor times its baseline and latencyFloorMs, or from latencyLongMs regardless.
 	latencyFactor, latencyFloorMs, latencyLongMs = 5, 100, 1000
 	latencyRequestsMin                           = 5
+	// A transaction's first write waits for its coordinator and for the previous markers. Any election can bring a broker such writes.
+	transactionRoundTrips = 10
 )
 
-func isElevated(l report.Latency) bool {
-	aboveBaseline := l.Count >= latencyRequestsMin && l.BaselineMs > 0 && l.SustainedMs >= max(latencyFloorMs, latencyFactor*l.BaselineMs)
+func hasElevatedLatency(n *report.Node) bool {
+	return slices.ContainsFunc(n.Latencies, func(l report.Latency) bool { return isElevated(n, l) })
+}
+
+func isElevated(n *report.Node, l report.Latency) bool {
+	limit := max(latencyFloorMs, latencyFactor*l.BaselineMs)
+	for _, link := range n.Links {
+		usualRoundTrip := min(cmp.Or(link.RTTMs, link.ResponseMs), l.BaselineMs)
+		limit = max(limit, transactionRoundTrips*usualRoundTrip)
+	}
+	aboveBaseline := l.Count >= latencyRequestsMin && l.BaselineMs > 0 && l.SustainedMs >= limit
 	long := l.Count > waitsFew && l.MedianMs >= latencyLongMs
 	return aboveBaseline || long
 }
@@ -286,7 +297,7 @@ func isElevated(l report.Latency) bool {
 func checkLatency(q *inquiry) {
 	byCause := map[*draft][]*report.Node{}
 	for _, n := range q.reports() {
-		if q.nodeInScope(n.ID) && (len(n.Unanswered) > 0 || slices.ContainsFunc(n.Latencies, isElevated)) {
+		if q.nodeInScope(n.ID) && (len(n.Unanswered) > 0 || hasElevatedLatency(n)) {
 			cause := q.causeOfDelay(n)
 			byCause[cause] = append(byCause[cause], n)
 		}
@@ -325,7 +336,7 @@ func (q *inquiry) reportLatency(reports []*report.Node, cause *draft) {
 	for _, n := range reports {
 		for _, l := range n.Latencies {
 			// A throttled client's pipelined requests queue for its delay, which checkClientQuotas reports.
-			if !isElevated(l) || slices.ContainsFunc(n.ThrottledClients, func(c report.ThrottledClient) bool {
+			if !isElevated(n, l) || slices.ContainsFunc(n.ThrottledClients, func(c report.ThrottledClient) bool {
 				return c.DelayMs >= latencyFloorMs/2
 			}) {
 				continue

@@ -70,7 +70,9 @@ func (c *Collector) Checks() []Check {
 	add("logs loaded", b.Broker.Loaded(), "%s", loading)
 	add("caught up with the metadata", st >= observer.Recovery, "applied up to offset %d of %d", b.Observer.Applied(),
 		b.Observer.HighWatermark()-1)
-	if st != observer.Running || b.Lifecycle.Fenced() {
+	if st >= observer.Draining {
+		add("unfenced", false, "the broker is %s", st)
+	} else if st != observer.Running || b.Lifecycle.Fenced() {
 		add("unfenced", false, "the broker is %s; the controller still has it fenced", st)
 	} else {
 		add("unfenced", b.isServing(), "the listeners are starting")

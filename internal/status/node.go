@@ -92,8 +92,10 @@ func (c *Collector) addCounters(parts *Parts, out *report.Node) {
 
 // inspect fills in the part of the report that can hang with a disk.
 func (c *Collector) inspect(parts *Parts, out *report.Node) {
-	for _, check := range c.Checks() {
-		if !check.OK {
+	checks := c.Checks()
+	leaving := parts.Broker != nil && parts.Broker.leaving() // not a fault, although the metadata may not show it yet
+	for _, check := range checks {
+		if !check.OK && !(leaving && check.Name == "unfenced") {
 			out.NotReady = append(out.NotReady, check.Name+": "+check.Reason)
 		}
 	}
@@ -200,7 +202,7 @@ func (c *Collector) copies(img *metadata.Image, behind []report.Behind) []report
 
 func behind(v partition.StateView, now time.Time) report.Behind {
 	b := report.Behind{Topic: v.TP.Topic, Partition: v.TP.Partition, LogStart: v.LogStart,
-		HighWatermark: v.HighWatermark, LogEnd: v.LogEnd}
+		HighWatermark: v.HighWatermark, LogEnd: v.LogEnd, PartitionEpoch: v.PartitionEpoch}
 	for i, f := range api.FollowerConditions(v, now) { // in the order of v.Followers
 		if f.InSync && f.Health == string(replicastate.InSync) {
 			continue
@@ -241,6 +243,18 @@ func stillFenced(e *journal.Event, img *metadata.Image) bool {
 	return e.Kind == journal.Fenced && b != nil && b.Fenced && b.Epoch == e.BrokerEpoch
 }
 
+// withoutEarlierReplicas drops the log resets of replicas that have since been deleted. Every new replica of an old log
+// is reset once, so a partition that moves away and back would seem to be overtaken by retention.
+func withoutEarlierReplicas(events []journal.Event, j *journal.Journal) []journal.Event {
+	deleted := map[model.TopicPartition]uint64{}
+	for _, e := range j.Events(journal.Filter{Kinds: []journal.Kind{journal.ReplicaDeleted}}) {
+		deleted[model.TopicPartition{Topic: e.Topic, Partition: e.Partition}] = e.Seq
+	}
+	return slices.DeleteFunc(events, func(e journal.Event) bool {
+		return e.Kind == journal.LogReset && e.Seq < deleted[model.TopicPartition{Topic: e.Topic, Partition: e.Partition}]
+	})
+}
+
 func (c *Collector) nodeEvents(img *metadata.Image, now time.Time, omitted report.Omitted) (out []report.NodeEvent) {
 	j := c.o.Events.journal
 	newest := func(reason string, kinds ...journal.Kind) []journal.Event {
@@ -256,7 +270,7 @@ func (c *Collector) nodeEvents(img *metadata.Image, now time.Time, omitted repor
 	all := slices.Concat(j.Retained(), newest("", reportedKinds...), newest(journal.SuddenRetention, journal.Note),
 		newest(report.OlderDirectories, journal.Registered), newest(journal.KeptInLostFound, journal.Note))
 	slices.SortFunc(all, func(x, y journal.Event) int { return cmp.Compare(x.Seq, y.Seq) })
-	for _, e := range all {
+	for _, e := range withoutEarlierReplicas(all, j) {
 		window := eventsFor
 		recreated := e.Reason == report.PartitionRecreated
 		if ofEarlierTopic(&e, img) {

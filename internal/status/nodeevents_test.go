@@ -36,6 +36,23 @@ func TestNotesLeaveRoomForOtherEvents(t *testing.T) {
 	}
 }
 
+func TestResetsOfADeletedReplicaAreNotReported(t *testing.T) {
+	j, err := journal.Open(journal.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer j.Close()
+	moved, stayed := model.TopicPartition{Topic: "t"}, model.TopicPartition{Topic: "t", Partition: 1}
+	j.Emit(journal.For(journal.LogReset, moved))
+	j.Emit(journal.For(journal.LogReset, stayed))
+	j.Emit(journal.For(journal.ReplicaDeleted, moved))
+	j.Emit(journal.For(journal.LogReset, moved))
+	got := New(Options{Events: NewTally(j)}).nodeEvents(metadata.Empty(), time.Now(), nil)
+	if len(got) != 2 || got[0].Partition != stayed.Partition || got[1].Partition != moved.Partition {
+		t.Errorf("got %+v, want one reset of each partition", got)
+	}
+}
+
 // A node that is started again on a full disk finds it full, which is no beginning.
 func TestFullSinceTheFirstTime(t *testing.T) {
 	now := time.Unix(1000, 0)

@@ -179,3 +179,13 @@ func TestProbeContactsOnlyTheNamedBrokers(t *testing.T) {
 		t.Errorf("path %s", got)
 	}
 }
+
+func TestDiagnosisDoesNotReuseARefusedConnection(t *testing.T) {
+	now := time.Now()
+	for contact, want := range map[report.Contact]bool{report.Gone: true, report.Unreachable: false, report.Silent: false} {
+		n := &neighbour{contact: contact, since: now}
+		if _, due := n.stale(query{node: true}, now); due != want {
+			t.Errorf("%s: probed again: %t, want %t", contact, due, want)
+		}
+	}
+}

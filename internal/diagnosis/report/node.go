@@ -241,6 +241,8 @@ type Behind struct {
 	HighWatermark model.Offset `json:"highWatermark"`
 	LogEnd        model.Offset `json:"logEnd"`
 	Followers     []Follower   `json:"followers"` // only the unhealthy ones
+	// PartitionEpoch is 0 from releases up to 0.5.
+	PartitionEpoch model.PartitionEpoch `json:"partitionEpoch,omitempty"`
 	// Appended counts the bytes that this broker has appended as the leader. The node derives Copy.Written from it.
 	Appended int64 `json:"-"`
 }
@@ -248,6 +250,11 @@ type Behind struct {
 // TopicPartition is the partition.
 func (b *Behind) TopicPartition() model.TopicPartition {
 	return model.TopicPartition{Topic: b.Topic, Partition: b.Partition}
+}
+
+// Precedes reports whether b is known to be from before a partition epoch, as a cached report can be.
+func (b *Behind) Precedes(epoch model.PartitionEpoch) bool {
+	return b.PartitionEpoch > 0 && b.PartitionEpoch < epoch
 }
 
 // Follower is the serializable form of a Condition: a follower's state as its leader sees it.
