@@ -159,7 +159,7 @@ func (p *Partition) Unsubscribe(e *session.Entry) {
 	list := &p.subs.consumers
 	if e.Session.Follower() {
 		list = &p.subs.followers
-		p.creditSessions()
+		p.withLeader(func(core *replica.Leader, _ time.Time) { core.SessionEnding(p) })
 	}
 	p.subs.Lock()
 	defer p.subs.Unlock()
@@ -169,14 +169,6 @@ func (p *Partition) Unsubscribe(e *session.Entry) {
 	}
 	all := slices.DeleteFunc(slices.Clone(*old), func(x *session.Entry) bool { return x == e })
 	list.Store(&all)
-}
-
-func (p *Partition) creditSessions() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if l, ok := p.mu.role.(leading); ok {
-		l.core.SessionEnding(p)
-	}
 }
 
 // LastFetch is when the session through which broker id follows this partition

@@ -96,6 +96,16 @@ func TestIdleFollowerIsCreditedWithAnEndedSession(t *testing.T) {
 	}
 }
 
+func TestSessionOfAnEarlierLeadershipIsNoSilence(t *testing.T) {
+	h := newHost(t)
+	h.p.Subscribe(session.New(2, true, h.now).SetPosition(session.Key{Partition: 3}, session.Position{}))
+	h.now = h.now.Add(10 * time.Minute)
+	h.lead(0, 1, 2)
+	if c := h.p.State().Followers[0].Condition; len(c.Causes) > 0 {
+		t.Errorf("the follower is %v", c)
+	}
+}
+
 // An idle node looks at each partition that it leads several times a minute.
 func TestTickOfAnIdlePartitionTakesNoMemory(t *testing.T) {
 	h := newHost(t)

@@ -258,6 +258,9 @@ func (l *Leader) SessionEnding(sessions SessionTimes) {
 }
 
 func (f *remoteReplica) lastSessionFetch(sessions SessionTimes) time.Time {
+	if f.leo == model.NoOffset { // a session may be left from an earlier leadership
+		return time.Time{}
+	}
 	return latest(f.earlierSession, sessions.LastFetch(f.id))
 }
 
