@@ -347,6 +347,11 @@ func TestSlowProducerHasTimeToFindNewLeaders(t *testing.T) {
 		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
 			t.Errorf("%+v: %s", c, a.Sentence)
 		}
+		e.leaves(2, report.Answers)
+		e.Image.Brokers[2].InControlledShutdown = true
+		if f := Explain(e, Scope{}).Findings[0]; f.Code != CodeBrokerStopping || f.AffectsClients != c.alerts {
+			t.Errorf("%+v during a graceful shutdown: %s", c, f.Sentence)
+		}
 	}
 }
 

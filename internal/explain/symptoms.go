@@ -169,7 +169,9 @@ func checkErrors(q *inquiry) {
 		case first.Request == "":
 			q.add(q.connectionFinding(list), nil)
 		case q.hasCause(first):
-			cause.attach(failedRequests, describeErrors(list), ongoing)
+			if cause.Severity == Critical || slices.ContainsFunc(list, exceedsFirstRedirects) {
+				cause.attach(failedRequests, describeErrors(list), ongoing)
+			}
 		case !slices.ContainsFunc(list, q.needsOwnFinding):
 		default:
 			q.add(q.errorFinding(list, ongoing), nil)
@@ -177,10 +179,13 @@ func checkErrors(q *inquiry) {
 	}
 }
 
-// needsOwnFinding spares the first redirects, because a slow producer learns of an election with its next write to each partition.
+// exceedsFirstRedirects spares a slow producer, which learns of an election with its next write to each partition.
+func exceedsFirstRedirects(e *report.Errors) bool {
+	return !areOccasionalRedirects(e) || e.Seconds >= lingerSeconds
+}
+
 func (q *inquiry) needsOwnFinding(e *report.Errors) bool {
-	findsNewLeaders := areOccasionalRedirects(e) && e.Seconds < lingerSeconds
-	return !findsNewLeaders && !q.hasRegainedMinISR(e)
+	return exceedsFirstRedirects(e) && !q.hasRegainedMinISR(e)
 }
 
 func (q *inquiry) errorFinding(list []*report.Errors, ongoing bool) draft {
@@ -285,8 +290,10 @@ func hasElevatedLatency(n *report.Node) bool {
 func isElevated(n *report.Node, l report.Latency) bool {
 	limit := max(latencyFloorMs, latencyFactor*l.BaselineMs)
 	for _, link := range n.Links {
-		usualRoundTrip := min(cmp.Or(link.RTTMs, link.ResponseMs), l.BaselineMs)
-		limit = max(limit, transactionRoundTrips*usualRoundTrip)
+		if l.Request == "Produce" && link.Role == report.AsBroker {
+			usualRoundTrip := min(cmp.Or(link.RTTMs, link.ResponseMs), l.BaselineMs)
+			limit = max(limit, transactionRoundTrips*usualRoundTrip)
+		}
 	}
 	aboveBaseline := l.Count >= latencyRequestsMin && l.BaselineMs > 0 && l.SustainedMs >= limit
 	long := l.Count > waitsFew && l.MedianMs >= latencyLongMs

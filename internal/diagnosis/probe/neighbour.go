@@ -199,7 +199,7 @@ func (n *neighbour) stale(q query, now time.Time) (left query, due bool) {
 		return left, len(left.partitions) > 0 || left.node || left.reach != "" || age >= CacheTTL || isBroken(n.conn)
 	case report.Silent:
 		return left, age >= redialBackoff || n.backoffEnded
-	case report.Gone, report.Closes: // it is cheap to repeat, and would contradict the peers that have seen the node return
+	case report.Gone, report.Closes: // the probe is cheap, and a cached failure would contradict the peers that have seen the node return
 		return left, q.node || age >= CacheTTL
 	default:
 		return left, age >= CacheTTL
