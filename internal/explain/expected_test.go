@@ -317,6 +317,19 @@ func TestTransactionsAtADistanceAreNoIncident(t *testing.T) {
 	}
 }
 
+func TestSlowReadsOfOnePartitionAreNoSlowNetwork(t *testing.T) {
+	e := observedCluster()
+	e.addTopic("cold", []model.BrokerID{1, 2, 3})
+	e.slowLinkOfLeader()
+	e.lags("t", 0, report.Follower{Broker: 2, InSync: true, Causes: []replicastate.Cause{replicastate.CauseNetwork}})
+	reads := []replicastate.Cause{replicastate.CauseSlowLeaderRead}
+	e.Nodes[1].Behind = append(e.Nodes[1].Behind,
+		report.Behind{Topic: "cold", Followers: []report.Follower{{Broker: 2, Causes: reads}, {Broker: 3, Causes: reads}}})
+	if a := Explain(e, Scope{}); len(a.Findings) != 1 || a.Findings[0].Code != CodeLeaderDisk || !a.Findings[0].AffectsClients {
+		t.Error(lines(a.Findings))
+	}
+}
+
 func TestRedirectsAfterPlannedMovesAreNoHarm(t *testing.T) {
 	for _, c := range []struct {
 		active int

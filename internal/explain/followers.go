@@ -211,7 +211,7 @@ func checkFollowers(q *inquiry) {
 		symptoms []*symptom
 	}
 	var groups []group
-	typical := q.typicalSymptoms()
+	typical, slowReads := q.typicalSymptoms(), q.slowReads()
 	for _, s := range q.symptoms {
 		if s.claimed || s.p.Leader == model.NoBroker {
 			continue
@@ -224,6 +224,8 @@ func checkFollowers(q *inquiry) {
 		}
 		if q.followsRestart(judged) || q.copiesUnobserved(s) {
 			b = causeTemplates[replicastate.CauseBacklog]
+		} else if judged.hasCause(replicastate.CauseNetwork) && slowReads[s.route()] {
+			b = causeTemplates[replicastate.CauseSlowLeaderRead]
 		} else if known, ok := causeTemplates[judged.cause()]; ok {
 			b = known
 		}

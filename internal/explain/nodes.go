@@ -86,12 +86,13 @@ func checkProduceLatency(q *inquiry) {
 		phase string
 	}
 	waits, leaders := map[key][]report.Wait{}, map[key][]model.BrokerID{}
+	slowReads := q.slowReads()
 	for _, id := range slices.Sorted(maps.Keys(q.Nodes)) {
 		for _, w := range q.Nodes[id].Waits {
 			if !q.slowWait(q.Nodes[id], w) || q.scope.excludes(w.Last) {
 				continue
 			}
-			if q.located[id] { // a faulty leader makes its healthy followers look slow
+			if q.located[id] || slowReads[route{id, w.Last}] { // a faulty leader makes its healthy followers look slow
 				w.Last = id
 			}
 			k := key{w.Last, w.Phase}

@@ -68,6 +68,18 @@ func (q *inquiry) addRoundTrips(g *linkGroup, f *draft) bool {
 // slowProbeMs is the probe duration that corroborates slow replication.
 const slowProbeMs = 100
 
+// slowReads has the routes on which the leader is slow to read a partition. All others in the same fetch response wait for
+// that, which looks like a long round trip.
+func (q *inquiry) slowReads() map[route]bool {
+	routes := map[route]bool{}
+	for _, s := range q.symptoms {
+		if s.hasCause(replicastate.CauseSlowLeaderRead) {
+			routes[s.route()] = true
+		}
+	}
+	return routes
+}
+
 // checkSlowLinks finds the broker that is common to all slow replication paths. Each leader alone would
 // blame its own follower.
 func checkSlowLinks(q *inquiry) {
@@ -84,7 +96,10 @@ func checkSlowLinks(q *inquiry) {
 			slow = append(slow, report.Link{From: s.replica, To: s.p.Leader})
 		}
 	}
-	slow = slices.DeleteFunc(slow, func(l report.Link) bool { return q.starved(l.From) || q.starved(l.To) })
+	slowReads := q.slowReads()
+	slow = slices.DeleteFunc(slow, func(l report.Link) bool {
+		return q.starved(l.From) || q.starved(l.To) || slowReads[route{l.To, l.From}]
+	})
 	if len(slow) == 0 {
 		return
 	}

@@ -95,7 +95,7 @@ func (s *rawSocket) write(p []byte, more, wait bool) (int, error) {
 }
 
 func (s *rawSocket) send(fd uintptr, off int64, n int, wait bool) (int, error) {
-	s.w.p, s.w.wait, s.w.file, s.w.off, s.w.n = nil, wait, int(fd), off, n
+	s.w.p, s.w.wait, s.w.file, s.w.off, s.w.n, s.w.took = nil, wait, int(fd), off, n, 0
 	return s.doWrite()
 }
 
@@ -117,7 +117,7 @@ func (s *rawSocket) writeStep(fd uintptr) bool {
 			off := s.w.off
 			start := time.Now()
 			n, err = unix.Sendfile(int(fd), s.w.file, &off, want)
-			s.w.took = time.Since(start)
+			s.w.took += time.Since(start) // it reads the disk before it finds the socket full
 		case s.w.more && moreFollows != 0:
 			n, err = unix.SendmsgN(int(fd), s.w.p, nil, nil, moreFollows)
 		default:

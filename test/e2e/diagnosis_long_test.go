@@ -34,8 +34,9 @@ var moreDiagnoses = []diagnosis{
 
 func diagnoseSlowLeaderRead(d *diagnosed) {
 	cluster.CreateAssigned(d.t, d.c.Bootstrap(), "reads", 1, 2, 3)
-	d.disks[0].Set(faultsys.Rule{Ops: faultsys.Read, Path: filepath.Join(d.c.Node(1).Dir, "reads-0"), Delay: 250 * time.Millisecond})
 	stop := d.fill("reads", 100_000, 20*time.Millisecond)
+	wait.Stays(d.t, 40*time.Second, d.clean) // delays that begin with a rise in load are an overload
+	d.disks[0].Set(faultsys.Rule{Ops: faultsys.Read, Path: filepath.Join(d.c.Node(1).Dir, "reads-0"), Delay: 250 * time.Millisecond})
 	d.says(question{"Why do two healthy followers fall behind?", "the leader's read time per fetch"},
 		"LEADER_DISK_SLOW", "broker 1")
 	stop()
