@@ -22,7 +22,6 @@ import (
 // Every list in every request may have many entries, distinct or repeated. The request is served or
 // rejected, and no loop grows faster than n log n.
 func TestLoopsOfLargeRequests(t *testing.T) {
-	level.Long(t) // it compiles the whole server with counters; TestLargeRequests inherits the level
 	steps.Build(t, "tidemark/internal/...", "slices").Loops(t, "TestLargeRequests")
 }
 

@@ -75,14 +75,12 @@ func (m *machine) unit() (words []string, uid uint32) {
 // A package of the released program is replaced by one of this tree, with data,
 // edited settings and a running node; then it is removed, and purged.
 func TestPackageIsInstalledUpgradedAndRemoved(t *testing.T) {
+	level.Long(t) // the packaging tools and the second architecture take minutes to compile
 	before := pack(t, "BINARY="+cluster.BuildRelease(t, cluster.FirstRelease), "VERSION=0~1", "ARCHS=amd64")
 	if other, _ := filepath.Glob(filepath.Join(before, "*arm64*")); len(other) > 0 {
 		t.Errorf("ARCHS=amd64 built %q", other)
 	}
-	archs := []string{"amd64"}
-	if level.IsLong() { // cross-compiling takes four minutes of CPU time
-		archs = append(archs, "arm64")
-	}
+	archs := []string{"amd64", "arm64"}
 	now := pack(t, "ARCHS="+strings.Join(archs, " "))
 	m := newMachine(t, t.TempDir()) // from here on there is no network, which a build may need
 	m.debian()

@@ -43,7 +43,7 @@ type Binary struct{ path string }
 // named packages. Include standard library packages, where most linear searches happen.
 func Build(t *testing.T, counted ...string) Binary {
 	t.Helper()
-	level.Integration(t) // an instrumented build recompiles nearly every package
+	level.Long(t) // an instrumented build recompiles nearly every package
 	b := Binary{filepath.Join(t.TempDir(), "counted.test")}
 	out, err := exec.Command("go", "test", "-c", "-vet=off", "-covermode=count",
 		"-coverpkg="+strings.Join(counted, ","), "-o", b.path, ".").CombinedOutput()

@@ -62,7 +62,7 @@ func isPackageTest(t test) bool { return t.plain && !t.optIn }
 func isSimulation(t test) bool { return t.dir == simulator || t.dir == mirrorSimulator }
 
 // isRaced selects the race detector's share of the integration level. The long level has the rest: the
-// expensive tests that repeat one goroutine's work on many inputs, as nearly all in commitlog do.
+// expensive tests that repeat one goroutine's work on many inputs, as nearly all in commitlog do, and the CLI.
 func (tr *tree) isRaced(t test) bool {
 	if t.dir == "internal/commitlog" {
 		return t.spawns
@@ -70,8 +70,10 @@ func (tr *tree) isRaced(t test) bool {
 	if t.dir == "internal/api/groups" && t.name == "TestLimits" {
 		return false
 	}
-	return tr.concurrent[t.dir] && t.dir != simulator && !sweep.MatchString(t.name)
+	return tr.concurrent[t.dir] && t.dir != simulator && !sweep.MatchString(t.name) && !commandPackage.MatchString(t.dir)
 }
+
+var commandPackage = regexp.MustCompile(`^internal/(cli|ops|backup|serde)(/|$)`)
 
 var sweep = regexp.MustCompile(`Sweep|AtEveryStep|^TestTooMuch|^Test(LargeRequests?|OversizedTransaction|CaptureEndsAtItsSize|` +
 	`RandomProposals|FlushIntervals|AppendBatchesEqualsSeparateAppends|AbortsAreFoundInLaterSegments|WALCrashInsideOperations)$`)
@@ -139,9 +141,8 @@ func (tr *tree) integration() []*suite {
 			{name: "lint/web", lane: background, command: []string{"scripts/web", "check"}},
 			{name: "lint/vet", lane: background, env: toolEnv, command: []string{"go", "vet", "./..."}},
 			{name: "lint/staticcheck", lane: background, env: toolEnv, command: []string{"scripts/staticcheck"}},
-			crossCompile("arm64"),
 			{name: "simulator/cluster", lane: background, tests: tr.named(simulator, "TestCluster"), flags: []string{"-seeds=2000"}},
-			{name: "simulator/features", lane: background, flags: []string{"-seeds=600"},
+			{name: "simulator/features", flags: []string{"-seeds=600"},
 				tests: filter(tr.inPackage(simulator), func(t test) bool { return t.name != "TestCluster" })},
 			{name: "simulator/mirrors", lane: background, tests: tr.inPackage(mirrorSimulator)},
 		},
@@ -200,7 +201,7 @@ func (tr *tree) long() []*suite {
 		env: []string{longForm, "TIDEMARK_KAFKA=3.9.1"}, flags: []string{"-test.run=^TestLiveMigration$/combined"},
 		repeats: "the oldest Kafka release to migrate from"})
 	all = append(all, tr.raced(func(t test) bool { return !tr.isRaced(t) })...)
-	all = append(all, crossCompile("amd64")) // the same source files as arm64
+	all = append(all, crossCompile("amd64"), crossCompile("arm64"))
 	all = append(all, &suite{name: "macos/fallbacks", command: []string{"scripts/portable", "test"}})
 	for i := range 4 {
 		all = append(all, &suite{name: fmt.Sprint("simulator/", i+1), lane: background, repeats: "more seeds",
