@@ -252,7 +252,8 @@ func (n *Node) parts() status.Parts {
 			Sessions: b.sessions, Health: b.health, Rebalances: &b.rebalances, Producers: &b.producerMemory,
 			Groups: b.groups, Transactions: b.txns, Acks: &b.acks, Waiting: b.waiting, Quorum: b.quorum.DescribeQuorum,
 			Readers: b.readers, RackAware: b.cfg.Serving.RackAware, Slow: b.slow, Missed: &b.missed, Serving: n.serving,
-			Remote: b.tiering, ShareState: b.shareState, ShareFetch: b.shares, MirrorSync: mirrorRequests{b.mirrorSync}}
+			Remote: b.tiering, ShareState: b.shareState, ShareFetch: b.shares, MirrorSync: mirrorRequests{b.mirrorSync},
+			StaticVoters: votersOf(n.o.Config, metadata.Empty())}
 	}
 	if n.ctl != nil {
 		p.Meters = append(p.Meters, n.ctl.meters)

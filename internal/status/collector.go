@@ -107,6 +107,7 @@ type BrokerParts struct {
 	Producers    *partition.ProducerMemory
 	Remote       *remotelog.Manager // nil without tiered storage
 	MirrorSync   MirrorSync
+	StaticVoters []metadata.Voter
 	Serving      <-chan struct{} // closed once the listeners accept clients
 
 	Broker    *broker.Broker
@@ -243,7 +244,18 @@ func (c *Collector) Close() {
 // image is the newest metadata that this node knows.
 func (p *Parts) image() *metadata.Image {
 	if p.Broker != nil {
-		return p.Broker.Observer.Image()
+		return p.Broker.image()
 	}
 	return p.Controller.Quorum.Image()
+}
+
+// image adds the voters of a static quorum from Apache Kafka, whose log lacks them. A controller's image has them already.
+func (b *BrokerParts) image() *metadata.Image {
+	img := b.Observer.Image()
+	if len(img.Voters) > 0 || img.MetadataVersion() == 0 {
+		return img
+	}
+	withVoters := *img
+	withVoters.Voters = b.StaticVoters
+	return &withVoters
 }

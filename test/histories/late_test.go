@@ -3,12 +3,10 @@ package histories
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/explain"
 	"tidemark/test/level"
 	"tidemark/test/virtual"
 	"tidemark/test/wait"
@@ -74,29 +72,5 @@ func TestLateRegistrationOfADeadProcess(t *testing.T) {
 		s.Must(kerr.ErrorForCode(s.awaitResponse(registration).(*kmsg.BrokerRegistrationResponse).ErrorCode))
 		s.awaitISR(s.b, s.c)
 		s.finishLoad(load)
-	})
-}
-
-// A broker knows of its graceful shutdown before the metadata shows it.
-func TestLateShutdownRequestIsNoFault(t *testing.T) {
-	level.Integration(t)
-	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t)
-		s.create(2, s.a, s.b, s.c)
-		s.Pass(10 * time.Second) // the diagnosis excuses a node that has just started
-		request := s.Network.Hold(s.a.Host, func(r virtual.Request) bool {
-			heartbeat, ok := r.Body.(*kmsg.BrokerHeartbeatRequest)
-			return ok && heartbeat.WantShutdown
-		})
-		go s.a.Stop()
-		wait.Until(t, virtual.Patience, "the request to shut down", request.Caught)
-		s.settle()
-		var answer explain.Answer
-		s.Must(s.b.Get(t.Context(), "/v1/explain", &answer))
-		if !answer.Healthy {
-			t.Error(answer.Sentence)
-		}
-		request.Release()
-		s.awaitISR(s.b, s.c)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -115,7 +116,8 @@ func recreateTopic(h *history, r *rand.Rand) func() {
 	const name = "temporary"
 	topic := procedures.Topic{Name: name, CleanupPolicy: "delete", Partitions: 1 + r.Int32N(4)}
 	h.createTopic(topic)
-	options := []kgo.Opt{kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.DisableIdempotentWrite()}
+	options := []kgo.Opt{kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.DisableIdempotentWrite(),
+		kgo.ClientID(fmt.Sprint("job-", time.Now().Unix()))} // one client that keeps returning would be a crash loop
 	if r.IntN(2) == 0 {
 		options = append(options, kgo.ServerSideBalancer())
 	}

@@ -1,0 +1,58 @@
+package histories
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/explain"
+	"tidemark/test/level"
+	"tidemark/test/virtual"
+	"tidemark/test/wait"
+)
+
+// A broker knows of its graceful shutdown before the metadata shows it.
+func TestLateShutdownRequestIsNoFault(t *testing.T) {
+	level.Integration(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t)
+		s.create(2, s.a, s.b, s.c)
+		s.Pass(10 * time.Second) // the diagnosis excuses a node that has just started
+		request := s.Network.Hold(s.a.Host, func(r virtual.Request) bool {
+			heartbeat, ok := r.Body.(*kmsg.BrokerHeartbeatRequest)
+			return ok && heartbeat.WantShutdown
+		})
+		go s.a.Stop()
+		wait.Until(t, virtual.Patience, "the request to shut down", request.Caught)
+		s.settle()
+		var answer explain.Answer
+		s.Must(s.b.Get(t.Context(), "/v1/explain", &answer))
+		if !answer.Healthy {
+			t.Error(answer.Sentence)
+		}
+		request.Release()
+		s.awaitISR(s.b, s.c)
+	})
+}
+
+// At kraft.version 0, only the configuration lists the voters.
+func TestBrokerReportsAControllerOfAnInheritedStaticQuorum(t *testing.T) {
+	level.Integration(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		h := newHistory(t, plan{Layout: virtual.Layout{Nodes: 6, Dedicated: true, StaticQuorum: true}})
+		h.age(newRandom(1))
+		h.Start()
+		h.Controllers[2].Kill()
+		h.Await("the diagnosis", func(ctx context.Context) error {
+			var answer explain.Answer
+			err := h.Brokers[0].Get(ctx, "/v1/explain", &answer)
+			if err == nil && (answer.Healthy || answer.Findings[0].Code != explain.CodeControllerAway) {
+				return errors.New(answer.Sentence)
+			}
+			return err
+		})
+	})
+}
