@@ -10,8 +10,8 @@ import (
 	"tidemark/internal/model"
 )
 
-// electionTime is how long a quorum with a majority may be leaderless before that is reported.
-const electionTime = 5 * time.Second
+// ElectionTime is how long a quorum with a majority may be leaderless before that is reported.
+const ElectionTime = 5 * time.Second
 
 // checkQuorum reports that there is no active controller, which also blocks recovery from other faults.
 func checkQuorum(q *inquiry) {
@@ -26,7 +26,8 @@ func checkQuorum(q *inquiry) {
 	}
 	all := len(q.Image.Voters)
 	need := all/2 + 1
-	if all-len(away) >= need && q.At.Sub(q.Quorum.Since) < electionTime {
+	votersUnknown := all == 0 && q.Image.MetadataVersion() != 0
+	if (all-len(away) >= need || votersUnknown) && q.At.Sub(q.Quorum.Since) < ElectionTime {
 		return // an election is in progress
 	}
 	f := draft{Code: CodeNoController, Severity: Critical, Culprit: named(OfController, "quorum"), Since: &q.Quorum.Since,

@@ -182,7 +182,8 @@ func (q *inquiry) broken(l *report.Link) bool {
 	case l.Misrouted:
 		return !starting || l.Contact == report.Unreachable
 	case l.Contact == report.Gone || l.Contact == report.Closes:
-		return !starting
+		mayRestart := n == nil && l.Role == report.AsController && l.FailingMs < persistentMs
+		return !starting && !mayRestart
 	case l.Contact == report.Paused && starting && l.Role == report.AsBroker: // it serves that listener once it is unfenced
 		return false
 	case l.Contact == report.Paused || l.Receiving:

@@ -92,7 +92,8 @@ func checkProduceLatency(q *inquiry) {
 			if !q.slowWait(q.Nodes[id], w) || q.scope.excludes(w.Last) {
 				continue
 			}
-			if q.located[id] || slowReads[route{id, w.Last}] { // a faulty leader makes its healthy followers look slow
+			waitsForRead := slowReads[route{id, w.Last}] && (w.Phase == "fetch" || w.Phase == "return")
+			if q.located[id] || waitsForRead { // a faulty leader makes its healthy followers look slow
 				w.Last = id
 			}
 			k := key{w.Last, w.Phase}

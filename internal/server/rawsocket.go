@@ -48,7 +48,7 @@ type rawSocket struct {
 		file       int
 		off        int64
 		n          int
-		took       time.Duration // of the last sendfile: the socket never makes it wait, the disk may
+		took       time.Duration // in sendfile during the last send: the socket never makes it wait, the disk may
 		err        error
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/internal/diagnosis/history"
+	"tidemark/internal/explain"
 	"tidemark/internal/model"
 	"tidemark/internal/observer"
 )
@@ -36,6 +37,20 @@ func (c *Collector) Recovery() (logs, segments int) {
 	return logs, segments
 }
 
+const hasLeaderCheck = "metadata quorum has a leader"
+
+// failsRoutinely matches an election and a graceful shutdown, of which other nodes may not know at that moment.
+func (c *Collector) failsRoutinely(parts *Parts, check Check) bool {
+	switch check.Name {
+	case hasLeaderCheck:
+		since, _ := c.tracker.leaderless(model.NoBroker, time.Now())
+		return parts.image().MetadataVersion() != 0 && time.Since(since) < explain.ElectionTime
+	case "unfenced":
+		return parts.Broker.leaving()
+	}
+	return false
+}
+
 // Checks are the conditions of readiness.
 func (c *Collector) Checks() []Check {
 	var out []Check
@@ -53,7 +68,7 @@ func (c *Collector) Checks() []Check {
 	}
 	if parts.Controller != nil {
 		v := parts.Controller.Quorum.View()
-		add("metadata quorum has a leader", v.Leader != model.NoBroker,
+		add(hasLeaderCheck, v.Leader != model.NoBroker,
 			"no quorum leader in epoch %d: %s", v.Epoch, c.whyNoQuorum(parts.Controller, v.Leader))
 	}
 	b := parts.Broker

@@ -92,10 +92,8 @@ func (c *Collector) addCounters(parts *Parts, out *report.Node) {
 
 // inspect fills in the part of the report that can hang with a disk.
 func (c *Collector) inspect(parts *Parts, out *report.Node) {
-	checks := c.Checks()
-	leaving := parts.Broker != nil && parts.Broker.leaving() // not a fault, although the metadata may not show it yet
-	for _, check := range checks {
-		if !check.OK && !(leaving && check.Name == "unfenced") {
+	for _, check := range c.Checks() {
+		if !check.OK && !c.failsRoutinely(parts, check) {
 			out.NotReady = append(out.NotReady, check.Name+": "+check.Reason)
 		}
 	}

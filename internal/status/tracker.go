@@ -53,7 +53,6 @@ func (t *tracker) saw(img *metadata.Image, d *metadata.Delta) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.now()
-	t.headless = time.Time{} // or two elections without a query between them would be one outage
 	if t.last = img; t.watched.IsZero() {
 		t.watched = now
 	}

@@ -41,13 +41,3 @@ func TestSinceBeforeTheNodeLooked(t *testing.T) {
 	tr.saw(lacking(1), nil)
 	check(2, 1060, false)
 }
-
-func TestTwoElectionsAreNoOutage(t *testing.T) {
-	tr, first := newTracker(), time.Now()
-	second := first.Add(time.Hour)
-	tr.leaderless(model.NoBroker, first)
-	tr.saw(metadata.Empty(), nil)
-	if since, _ := tr.leaderless(model.NoBroker, second); !since.Equal(second) {
-		t.Errorf("no leader for %v", second.Sub(since))
-	}
-}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
 	"tidemark/test/level"
 	"tidemark/test/virtual"
@@ -54,5 +55,26 @@ func TestBrokerReportsAControllerOfAnInheritedStaticQuorum(t *testing.T) {
 			}
 			return err
 		})
+	})
+}
+
+func TestElectionsAreNoOutage(t *testing.T) {
+	level.Integration(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t)
+		s.create(2, s.a, s.b, s.c)
+		n := s.Controllers[2]
+		for _, without := range []time.Duration{0, 0, 2 * explain.ElectionTime} {
+			s.Pass(30 * time.Second)
+			heal := s.separate([]*virtual.Node{n}, s.Controllers[:2], false)
+			wait.Until(t, virtual.Patience, "the loss of its leader", func() bool { return s.stateOf(n).Controller.Leader < 0 })
+			s.Pass(without)
+			var own report.Node
+			s.Must(n.Get(t.Context(), "/v1/node", &own))
+			if (len(own.NotReady) > 0) != (without > 0) {
+				t.Errorf("after %v without a leader, it reports %q", without, own.NotReady)
+			}
+			heal()
+		}
 	})
 }

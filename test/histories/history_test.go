@@ -32,9 +32,8 @@ type history struct {
 
 	awaitApplication, finishApplication func() // nil unless the plan has one
 
-	causes    []cause
-	restarted bool   // by an operation
-	flipped   string // the topic whose replica may still be corrupt
+	causes  []cause
+	flipped string // the topic whose replica may still be corrupt
 }
 
 func newHistory(t *testing.T, p plan) *history {

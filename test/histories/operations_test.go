@@ -21,7 +21,7 @@ import (
 func rollingRestart(h *history, r *rand.Rand) func() {
 	for _, n := range shuffled(r, h.Nodes) {
 		h.AwaitHealthy()
-		h.restarted = true
+		h.explainRestart()
 		n.Stop()
 		n.Start()
 	}
@@ -31,7 +31,7 @@ func rollingRestart(h *history, r *rand.Rand) func() {
 // replaceDisk waits for the new replicas, because a further loss meanwhile would exceed the fault model.
 func replaceDisk(h *history, r *rand.Rand) func() {
 	n := pick(r, h.Nodes...)
-	h.restarted = true
+	h.explainRestart()
 	n.Stop()
 	h.Note("replace the disk of %v", n)
 	n.ReplaceDisk()
@@ -114,10 +114,10 @@ func changeVoters(h *history, r *rand.Rand) func() {
 // recreateTopic uses a topic and a group, and deletes both. After the faults, nothing of them may return under the same names.
 func recreateTopic(h *history, r *rand.Rand) func() {
 	const name = "temporary"
+	h.linger(10 * time.Second) // a member that keeps returning sooner is reported as a crash loop
 	topic := procedures.Topic{Name: name, CleanupPolicy: "delete", Partitions: 1 + r.Int32N(4)}
 	h.createTopic(topic)
-	options := []kgo.Opt{kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.DisableIdempotentWrite(),
-		kgo.ClientID(fmt.Sprint("job-", time.Now().Unix()))} // one client that keeps returning would be a crash loop
+	options := []kgo.Opt{kgo.ConsumerGroup(name), kgo.ConsumeTopics(name), kgo.DisableAutoCommit(), kgo.DisableIdempotentWrite()}
 	if r.IntN(2) == 0 {
 		options = append(options, kgo.ServerSideBalancer())
 	}

@@ -38,6 +38,7 @@ type cause struct {
 	nodes       []*virtual.Node // nil for all
 	topic       string          // "" for all
 	from, until time.Time       // until is zero during its round
+	planned     bool            // a restart instead of a fault: its replicas fall behind, but no client may suffer
 }
 
 func (c cause) overlaps(from, until time.Time) bool {
@@ -56,6 +57,10 @@ func (h *history) explain(kinds []journal.Kind, nodes ...*virtual.Node) {
 
 func (h *history) explainInTopic(topic string, kinds []journal.Kind, nodes ...*virtual.Node) {
 	h.causes = append(h.causes, cause{kinds: kinds, nodes: nodes, topic: topic, from: time.Now()})
+}
+
+func (h *history) explainRestart() {
+	h.causes = append(h.causes, cause{planned: true, from: time.Now()})
 }
 
 func (h *history) endCauses() {
@@ -95,10 +100,7 @@ func (h *history) checkProtections() {
 func (h *history) checkIncidents() {
 	for _, in := range h.awaitEndOfIncidents() {
 		hurtsClients := slices.ContainsFunc(in.Harm, func(harm explain.Harm) bool { return harm.Kind != explain.HarmBacklog })
-		if h.restarted && !hurtsClients { // the replicas of a stopped broker do fall behind
-			continue
-		}
-		if !slices.ContainsFunc(h.causes, func(c cause) bool { return c.overlaps(in.Start, *in.End) }) {
+		if !slices.ContainsFunc(h.causes, func(c cause) bool { return c.overlaps(in.Start, *in.End) && !(c.planned && hurtsClients) }) {
 			h.T.Errorf("no fault explains the incident %s", describeIncident(in))
 		}
 	}

@@ -401,13 +401,3 @@ func TestIncidentHoldsItsBaselineUntilItEnds(t *testing.T) {
 		t.Error("want the baseline only shortly after the end")
 	}
 }
-
-func TestElectionIsNoIncident(t *testing.T) {
-	const notReady = "NODE_NOT_READY controller:3"
-	for next, want := range map[string]int{"": 0, notReady: 1} {
-		var h History
-		if play(&h, 1, "10: "+notReady, "12: "+next); len(h.Records) != want {
-			t.Errorf("followed by %q: %d incidents, want %d", next, len(h.Records), want)
-		}
-	}
-}

@@ -45,9 +45,8 @@ func isPause(f *explain.Finding) bool {
 }
 
 // needsConfirmation matches a broken link. While a node stops, the probes from just before and just after look like one.
-// It also matches a node that is not ready, as a controller is during an election.
 func needsConfirmation(f *explain.Finding) bool {
-	return f.Code == explain.CodeNetwork && f.Cause == nil || f.Code == explain.CodeAdvertisedAddress || f.Code == explain.CodeNodeNotReady
+	return f.Code == explain.CodeNetwork && f.Cause == nil || f.Code == explain.CodeAdvertisedAddress
 }
 
 // waitsForNode reports whether requests or replicas wait for a broker's resource.
