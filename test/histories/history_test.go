@@ -73,8 +73,10 @@ func (h *history) startApplication(a *chaos.Application) {
 	h.createTopic(procedures.Topic{Name: a.Name, CleanupPolicy: "delete", Partitions: a.Partitions})
 	// Faults must not use up the deliveries of a record, which the oracle would report as lost.
 	h.setConfig(kmsg.ConfigResourceTypeGroupConfig, a.Name, "share.delivery.count.limit", new("10"))
+	// After a quick rolling restart, franz-go backs off once for each closed connection. Doubled, that outlasts the transactions.
+	backoff := kgo.RetryBackoffFn(func(attempts int) time.Duration { return time.Duration(min(attempts, 25)) * 200 * time.Millisecond })
 	h.awaitApplication, h.finishApplication = a.Start(h.T, chaos.Target{Bootstrap: h.Brokers[0].Address(virtual.BrokerPort),
-		Topic: a.Name, Options: append(h.ClientOptions(), kgo.FetchMaxWait(2*time.Second)), Pause: time.Second})
+		Topic: a.Name, Options: append(h.ClientOptions(), kgo.FetchMaxWait(2*time.Second), backoff), Pause: time.Second})
 }
 
 // makeDurable configures the topics that the history has not created itself: the internal and the inherited ones.
