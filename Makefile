@@ -48,7 +48,7 @@ SUITES = scripts/test $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) $(if $(FRE
 test: ## Run gofmt, the package tests, short simulations and a three-node cluster
 	@$(SUITES) quick $(SUITE)
 
-test-integration: $(if $(LIST),,deps) ## Run the linters, longer simulations, and the end-to-end, Apache Kafka, packaging, race and chaos tests
+test-integration: $(if $(LIST),,deps) ## Run the linters, longer simulations, and the end-to-end, Apache Kafka, installation, race and chaos tests
 	@$(SUITES) integration $(SUITE)
 
 test-long: $(if $(LIST),,deps) ## Run or resume the long tests; FRESH=1 starts again
