@@ -1194,6 +1194,8 @@ components:
           type: integer
         partition:
           type: integer
+        partitionEpoch:
+          type: integer
         topic:
           type: string
       type: object

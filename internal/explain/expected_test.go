@@ -328,6 +328,33 @@ func TestSlowReadsOfOnePartitionAreNoSlowNetwork(t *testing.T) {
 	if a := Explain(e, Scope{}); len(a.Findings) != 1 || a.Findings[0].Code != CodeLeaderDisk || !a.Findings[0].AffectsClients {
 		t.Error(lines(a.Findings))
 	}
+	e.waits(1, 3, "append")
+	if got := lines(Explain(e, Scope{}).Findings); !strings.Contains(got, "for broker 3 to append") {
+		t.Errorf("the follower's disk is slow too: %s", got)
+	}
+}
+
+func TestElectionAmongUnknownVotersIsNoIncident(t *testing.T) {
+	for _, leaderless := range []time.Duration{time.Second, ElectionTime} {
+		e := observedCluster()
+		e.Image.Voters, e.Image.Features = nil, map[string]int16{"metadata.version": 21}
+		e.Quorum.Leader, e.Quorum.Since = model.NoBroker, e.At.Add(-leaderless)
+		if a := Explain(e, Scope{}); alerts(a) != (leaderless == ElectionTime) {
+			t.Errorf("after %v: %s", leaderless, lines(a.Findings))
+		}
+	}
+}
+
+func TestRestartOfAControllerWithoutAReportIsNoBrokenLink(t *testing.T) {
+	for _, failingMs := range []float64{500, persistentMs} {
+		e := observedCluster()
+		e.Nodes[1].Links = append(e.Nodes[1].Links, report.Link{From: 1, To: 9, Role: report.AsController, Contact: report.Answers})
+		e.Nodes[2].Links = append(e.Nodes[2].Links,
+			report.Link{From: 2, To: 9, Role: report.AsController, Contact: report.Gone, FailingMs: failingMs})
+		if a := Explain(e, Scope{}); alerts(a) != (failingMs == persistentMs) {
+			t.Errorf("after %v ms: %s", failingMs, lines(a.Findings))
+		}
+	}
 }
 
 func TestRedirectsAfterPlannedMovesAreNoHarm(t *testing.T) {

@@ -92,7 +92,7 @@ func checkProduceLatency(q *inquiry) {
 			if !q.slowWait(q.Nodes[id], w) || q.scope.excludes(w.Last) {
 				continue
 			}
-			waitsForRead := slowReads[route{id, w.Last}] && (w.Phase == "fetch" || w.Phase == "return")
+			waitsForRead := slowReads[route{id, w.Last}] && phaseResources[w.Phase] != OnDisk
 			if q.located[id] || waitsForRead { // a faulty leader makes its healthy followers look slow
 				w.Last = id
 			}

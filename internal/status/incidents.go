@@ -148,8 +148,6 @@ const tickSlack = 500 * time.Millisecond
 
 func (c *Collector) watchStep(parts *Parts) {
 	in := c.incidents
-	// Without this sample, two elections with no query between them would be one outage.
-	c.tracker.leaderless(parts.controllerState(parts.image()).Leader, time.Now())
 	changed := c.sampleSigns(parts)
 	var s watchState
 	in.update(func(live *watchState) {

@@ -46,6 +46,8 @@ func (c *Collector) sample() {
 
 // takeSample returns a number that changes while the node handles records.
 func (c *Collector) takeSample(parts *Parts, now time.Time) uint64 {
+	// Without this sample, two elections with no query between them would be one outage.
+	c.tracker.leaderless(parts.controllerState(parts.image()).Leader, now)
 	if parts.Controller != nil {
 		c.controllerLatency.Add(parts.Controller.times())
 	}

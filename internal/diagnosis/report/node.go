@@ -92,7 +92,7 @@ type Node struct {
 	ReplicationLinks map[model.BrokerID]pipeline.Path `json:"replicationLinks,omitempty"`
 	// Leaderless lists the node's replicas of offline partitions, at most MaxBehind.
 	Leaderless []Leaderless `json:"leaderless,omitempty"`
-	// NotReady describes the failing readiness checks.
+	// NotReady describes the failing readiness checks, except those of an election or a graceful shutdown.
 	NotReady []string `json:"notReady,omitempty"`
 	// Waits are what acks=all appends waited for lately, by topic, the longest first.
 	Waits            []Wait            `json:"waits,omitempty"`
