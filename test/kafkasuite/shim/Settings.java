@@ -17,6 +17,10 @@ final class Settings {
         if (Report.testDir.getFileName().toString().matches("(LogRecoveryTest|LogDirFailureTest)\\..*")) {
             settings.setProperty("replica.high.watermark.checkpoint.interval.ms", "200");
         }
+        // Its records are from 1970, and rely on the first retention check to precede them. Ours waits for the clock check.
+        if (Report.testDir.getFileName().toString().startsWith("SaslClientsWithInvalidCredentialsTest.")) {
+            settings.setProperty("log.retention.ms", "-1");
+        }
         return settings;
     }
 
