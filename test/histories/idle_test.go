@@ -90,6 +90,7 @@ func idle(t *testing.T, day time.Duration) {
 		h.produce(h.client, quietTopic, 1)
 		h.Pass(min(day/2, 15*time.Minute))
 		rollingRestart(h, newRandom(1))
+		h.endCauses()
 		h.AwaitHealthy()
 		h.wantKept("classic group", "consumer group", "producer ID")
 		h.consume("classic", 1)
