@@ -72,7 +72,8 @@ func TestIdleFollowerIsCreditedWithItsSession(t *testing.T) {
 // A reconnecting follower has the whole lag time, however long the partition has been idle.
 func TestIdleFollowerIsCreditedWithAnEndedSession(t *testing.T) {
 	h := newHost(t)
-	h.lead(0, 1, 2)
+	h.lead(0, 1, 2, 3) // with a full ISR, the idle partition skips its ticks
+	h.acked(3, 0)
 	s := session.New(2, true, h.now)
 	e := s.SetPosition(session.Key{Partition: 3}, session.Position{})
 	h.p.Subscribe(e)
@@ -83,6 +84,7 @@ func TestIdleFollowerIsCreditedWithAnEndedSession(t *testing.T) {
 	h.p.Unsubscribe(e)
 	h.now = h.now.Add(time.Second)
 	h.append(Append{}, "a")
+	h.acked(3, 1)
 	if c := h.p.State().Followers[0].Condition; c.SinceFetch != time.Second || len(c.Causes) > 0 {
 		t.Errorf("the follower is %v, %v after its last fetch", c, c.SinceFetch)
 	}
