@@ -328,6 +328,10 @@ func TestSlowReadsOfOnePartitionAreNoSlowNetwork(t *testing.T) {
 	if a := Explain(e, Scope{}); len(a.Findings) != 1 || a.Findings[0].Code != CodeLeaderDisk || !a.Findings[0].AffectsClients {
 		t.Error(lines(a.Findings))
 	}
+	e.waits(1, 2, "left")
+	if a := Explain(e, Scope{}); len(a.Findings) != 1 || a.Findings[0].Code != CodeLeaderDisk {
+		t.Errorf("the slow reads also explain the wait for the ISR shrink: %s", lines(a.Findings))
+	}
 	e.waits(1, 3, "append")
 	if got := lines(Explain(e, Scope{}).Findings); !strings.Contains(got, "for broker 3 to append") {
 		t.Errorf("the follower's disk is slow too: %s", got)

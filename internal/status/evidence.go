@@ -31,7 +31,7 @@ func (c *Collector) evidenceFrom(peers *probe.Peers) *explain.Evidence {
 	e.Quorum.Since, e.Quorum.Before = c.tracker.leaderless(ctl.Leader, e.At)
 	if parts.Broker != nil && e.Quorum.Leader == model.NoBroker {
 		if at := parts.Broker.Observer.Unheard(); !at.IsZero() && at.Before(e.Quorum.Since) {
-			e.Quorum.Since, e.Quorum.Before = at, false // the tracker only notices when it is queried
+			e.Quorum.Since, e.Quorum.Before = at, false // the tracker only notices at its next sample
 		}
 	}
 	e.Away, e.Lacking = c.tracker.times(e.Image)

@@ -186,7 +186,7 @@ func (t *tracker) sawPartition(id model.TopicIDPartition, p *metadata.Partition,
 	t.partitions[id] = lack{missing, old.since}
 }
 
-// leaderless is since when nobody leads the quorum, as far as somebody asked. before: nobody has
+// leaderless is since when nobody leads the quorum, as far as the samples show. before: nobody has
 // seen it begin.
 func (t *tracker) leaderless(leader model.BrokerID, now time.Time) (since time.Time, before bool) {
 	t.mu.Lock()
