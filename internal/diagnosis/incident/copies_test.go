@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tidemark/internal/acl"
 	"tidemark/internal/diagnosis/report"
@@ -76,6 +77,25 @@ func TestNodeThatMissedTheEndLearnsIt(t *testing.T) {
 	}
 	if got := summary(reportAt(&away, second(520))); got != "10-20 BROKER_DOWN 2" {
 		t.Error(got)
+	}
+}
+
+// The observer unites the incident with another one, and then loses the cause that the two had in common.
+func TestIncidentEndsThatTheObserverNoLongerReports(t *testing.T) {
+	var observer, other History
+	play(&observer, 1, "0:", "10: GROUP_STALLED group:a")
+	play(&other, 2, "0:", "12: DISK_FULL broker:3")
+	var now time.Time
+	for _, at := range []string{"120", "240", "360"} {
+		now = play(&observer, 1, at+": GROUP_STALLED group:a")
+		other.Merge(observer.Recent())
+	}
+	if got := other.Current(now); len(got) != 1 || got[0].Code != explain.CodeGroupStalled {
+		t.Errorf("current incidents: %+v", got)
+	}
+	recent := observer.Recent()
+	if got := other.Unknown(&recent).Records; len(got) != 1 || !got[0].EndUnobserved {
+		t.Errorf("the observer must still learn of it, without an observed end: %+v", got)
 	}
 }
 

@@ -74,8 +74,19 @@ func (h *History) Merge(other History) (changed bool) {
 		}
 	}
 	slices.SortStableFunc(h.Records, func(a, b Record) int { return cmp.Compare(a.Born, b.Born) })
+	h.endUnreported()
 	h.prune()
 	return !slices.Equal(before, h.states())
+}
+
+// endUnreported ends the incidents that the evaluations have long stopped seeing. No result brings the end of an incident
+// that the observer has united with another one, if this copy has not.
+func (h *History) endUnreported() {
+	for i := range h.Records {
+		if r := &h.Records[i]; r.End.IsZero() && h.Latest.Sub(r.LastSeen) > reopenWithin {
+			r.end(h.Latest, false)
+		}
+	}
 }
 
 type state struct {
