@@ -99,6 +99,30 @@ func TestIncidentEndsThatTheObserverNoLongerReports(t *testing.T) {
 	}
 }
 
+func TestLateReturnOfTheLastSightingKeepsTheObservedEnd(t *testing.T) {
+	var observer, away History
+	play(&observer, 1, "0:", "10: DISK_FULL broker:3")
+	away.Merge(observer.Recent())
+	play(&away, 2, "15: DISK_FULL broker:3")
+	now := play(&observer, 1, "20:", "140:", "260:", "380:", "500:")
+	recent := observer.Recent()
+	away.Merge(recent)
+	observer.Merge(away.Unknown(&recent))
+	if got := summary(reportAt(&observer, now)); got != "10-20 DISK_FULL 3" {
+		t.Error(got)
+	}
+}
+
+func TestOwnClockEndsNoReportedIncident(t *testing.T) {
+	var observer, ahead History
+	play(&ahead, 2, "3600:", "3602:", "3604:")
+	now := play(&observer, 1, "0:", "10: DISK_FULL broker:3")
+	ahead.Merge(observer.Recent())
+	if got := ahead.Current(now); len(got) != 1 {
+		t.Errorf("current incidents: %+v", got)
+	}
+}
+
 func storedHistory() (h History) {
 	play(&h, 1, "0:", "10: BROKER_DOWN broker:2", "20: GROUP_STALLED group:a", "30:", "150:", "270:", "390: DISK_FULL broker:3")
 	return h

@@ -74,17 +74,17 @@ func (h *History) Merge(other History) (changed bool) {
 		}
 	}
 	slices.SortStableFunc(h.Records, func(a, b Record) int { return cmp.Compare(a.Born, b.Born) })
-	h.endUnreported()
+	h.endUnreported(other.Latest)
 	h.prune()
 	return !slices.Equal(before, h.states())
 }
 
 // endUnreported ends the incidents that the evaluations have long stopped seeing. No result brings the end of an incident
 // that the observer has united with another one, if this copy has not.
-func (h *History) endUnreported() {
+func (h *History) endUnreported(evaluated time.Time) {
 	for i := range h.Records {
-		if r := &h.Records[i]; r.End.IsZero() && h.Latest.Sub(r.LastSeen) > reopenWithin {
-			r.end(h.Latest, false)
+		if r := &h.Records[i]; r.End.IsZero() && evaluated.Sub(r.LastSeen) > reopenWithin {
+			r.end(evaluated, false)
 		}
 	}
 }
@@ -142,7 +142,8 @@ func (h *History) unite(own, other Record) Record {
 	if cmp.Or(other.LastSeen.Compare(own.LastSeen), cmp.Compare(other.finality(), own.finality())) > 0 {
 		out, rest = other, own
 	}
-	if out.End.IsZero() && rest.End.After(out.LastSeen) { // a node that was cut off has the last sighting, and has missed the end
+	missedEnd := out.End.IsZero() || out.EndUnobserved
+	if missedEnd && rest.End.After(out.LastSeen) { // a node that was cut off has the last sighting
 		out, rest = rest, out
 	}
 	if cmp.Or(rest.Noticed.Compare(out.Noticed), cmp.Compare(rest.ID, out.ID)) < 0 {
