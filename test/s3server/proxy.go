@@ -40,6 +40,7 @@ type Proxy struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	late      sync.WaitGroup
+	writing   sync.Map // a *sync.Mutex for each URI that has been written
 }
 
 // NewProxy listens on a free loopback port and forwards to target, a host and port.
@@ -107,13 +108,16 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>injected</Message><Region>%s</Region></Error>", f.Code, f.Region)
 		return
 	case f.Late > 0:
-		body, _ := io.ReadAll(r.Body)
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			break // S3 ignores a partial write
+		}
 		if len(body) > 0 {
 			out.Body = io.NopCloser(bytes.NewReader(body))
 		}
 		p.late.Go(func() {
 			p.wait(p.ctx, f.Late)
-			if resp, err := p.transport.RoundTrip(out); err == nil {
+			if resp, err := p.roundTrip(out); err == nil {
 				resp.Body.Close()
 			}
 		})
@@ -123,9 +127,20 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	panic(http.ErrAbortHandler) // closes the connection
 }
 
+// roundTrip serializes the writes of an object. If two overlap, S3 keeps one of them, but rclone can delete the object.
+func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodPut {
+		stored, _ := p.writing.LoadOrStore(r.URL.RequestURI(), new(sync.Mutex))
+		lock := stored.(*sync.Mutex)
+		lock.Lock()
+		defer lock.Unlock()
+	}
+	return p.transport.RoundTrip(r)
+}
+
 // forward reports whether the whole response was sent.
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, f Fault) bool {
-	resp, err := p.transport.RoundTrip(r)
+	resp, err := p.roundTrip(r)
 	if err != nil {
 		return false
 	}
