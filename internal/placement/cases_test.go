@@ -394,3 +394,30 @@ func TestControllerDropsAMoveForAnOlderState(t *testing.T) {
 	w.step(func() { w.reassign("t", 1, 3); w.heartbeat(w.node(1)) })
 	w.equal("replicas", w.first("t").Replicas, ids{1, 3})
 }
+
+func TestBalancingWaitsForAnotherToolUnlessItOnlyLowersToTheRequestedFactor(t *testing.T) {
+	for _, c := range []struct {
+		name, factor string
+		target       ids
+		waits        bool
+	}{
+		{"requested factor", "2", ids{1, 2}, false},
+		{"no request", "", ids{1, 2}, true},
+		{"other factor", "1", ids{1, 2}, true},
+		{"adds a replica", "2", ids{4, 2}, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorld(t, "----", 1)
+			w.create(manual("t", 1, 1, 2, 3), 1, gib)
+			w.create(manual("u", 8, 1), 1, gib)
+			w.node(2).stalled = true // keeps the reassignment pending
+			w.run(1)
+			w.equal("reassignment", w.reassign("t", c.target...), controller.Result{})
+			w.set(factorKey("t"), c.factor)
+			w.set(placement.RebalanceKey, "all")
+			w.run(2)
+			w.equal("pending", moving(w.first("t")), true)
+			w.equal("balancing waits", w.copies == 0, c.waits)
+		})
+	}
+}
