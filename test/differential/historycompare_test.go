@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -23,20 +24,46 @@ var historyAllowances = []struct {
 	}},
 }
 
+// formerLeaderDifference is the phrase of docs/reference/kafka-differences.md that covers formerLeaderFetches.
+const formerLeaderDifference = "When a leader epoch ends, its leader returns NOT_LEADER_OR_FOLLOWER to consumers from Fetch v16 on"
+
+// formerLeaderFetches reach the process that led in their stale leader epoch.
+var formerLeaderFetches = []string{
+	"thawed: Fetch v16 orders-0 at broker 3, leader epoch 0",
+	"thawed: Fetch v16 pairs-1 at broker 3, leader epoch 0",
+}
+
+// expectNotLeader replaces Apache Kafka's error code for formerLeaderFetches by the one that Tidemark must return.
+// An allowance would skip the leader hint, because the comparison of a partition ends at a different error code.
+func expectNotLeader(kafka exchange) {
+	resp, ok := kafka.answer.resp.(*kmsg.FetchResponse)
+	if !ok || !slices.Contains(formerLeaderFetches, kafka.name) {
+		return
+	}
+	if p := &resp.Topics[0].Partitions[0]; p.ErrorCode == kerr.FencedLeaderEpoch.Code {
+		p.ErrorCode = kerr.NotLeaderForPartition.Code
+	}
+}
+
 func TestHistoryDifferencesAreDocumented(t *testing.T) {
 	doc, err := os.ReadFile("../../docs/reference/kafka-differences.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+	phrases := []string{formerLeaderDifference}
 	for _, a := range historyAllowances {
-		if !strings.Contains(string(doc), a.name) {
-			t.Errorf("docs/reference/kafka-differences.md does not list: %s", a.name)
+		phrases = append(phrases, a.name)
+	}
+	for _, phrase := range phrases {
+		if !strings.Contains(string(doc), phrase) {
+			t.Errorf("docs/reference/kafka-differences.md does not list: %s", phrase)
 		}
 	}
 }
 
 // compareInHistory returns the differences that no allowance covers.
 func compareInHistory(kafka, ours exchange) []diff {
+	expectNotLeader(kafka)
 	for _, resp := range []kmsg.Response{kafka.answer.resp, ours.answer.resp} {
 		if resp != nil {
 			normaliseCluster(resp)
