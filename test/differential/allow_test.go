@@ -85,8 +85,8 @@ var allowList = []allowance{
 		return s.api == "Produce" && s.errorOf() && refuses(s.kafka, unknownServerError) && s.some(negative)
 	}},
 	{name: "A non-UTF-8 header key survives recompression", rare: true, covers: func(s situation) bool {
-		return s.api == "Fetch" && s.path == "Topics.Partitions.RecordBatches" && s.known != nil && s.known.recompresses() &&
-			s.kafka != s.ours && contents.ReplaceAllString(s.kafka, "") == contents.ReplaceAllString(s.ours, "")
+		return s.api == "Fetch" && s.path == "Topics.Partitions.RecordBatches" && s.known != nil &&
+			s.known.differsInHeaderKeys(s.kafka, s.ours)
 	}},
 	{name: "A partition listed twice is processed twice", covers: func(s situation) bool {
 		return (s.api == "Produce" || s.api == "DeleteRecords") && s.repeated()
@@ -296,4 +296,9 @@ func limited(r *kmsg.FetchRequest, s *fetchSession) bool {
 		}
 	}
 	return false
+}
+
+// differsInHeaderKeys reports whether two results of batches differ only in the bytes that Kafka replaces when it recompresses.
+func (t *topic) differsInHeaderKeys(kafka, ours string) bool {
+	return t.recompresses() && kafka != ours && contents.ReplaceAllString(kafka, "") == contents.ReplaceAllString(ours, "")
 }

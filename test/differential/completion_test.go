@@ -21,7 +21,9 @@ func TestSameReassignmentCompletion(t *testing.T) {
 		t.Skip("Apache Kafka has this rule since 4.4")
 	}
 	apachekafka.Require(t)
-	r := start(t, fixedSeed, "broker.session.timeout.ms=600000", "auto.leader.rebalance.enable=false")
+	// The fake brokers have no listener and send no further heartbeat, so a probe would fence them for good.
+	r := start(t, fixedSeed, "broker.session.timeout.ms=600000", "tidemark.fast.failure.detection=false",
+		"auto.leader.rebalance.enable=false")
 	kafka, ours := newFakeBrokers(r, r.kafka), newFakeBrokers(r, r.ours)
 	cases, withBystanderOut := 0, 0
 	for _, target := range [][]int32{{11, 12, 14}, {14, 12, 13}, {11, 14, 15}, {11, 12, 13, 14}, {11, 12, 13, 14, 15}, {11, 12}, {12, 13},

@@ -57,7 +57,7 @@ func (r *runner) restart(clean bool) {
 			t.starts[i], t.ends[i] = start, end
 			k, o := r.contents(r.kafka, t, int32(i)), r.contents(r.ours, t, int32(i))
 			t.forgot = t.forgot || r.idle(t, int32(i))
-			if k != o {
+			if k != o && !t.differsInHeaderKeys(k, o) {
 				r.Errorf("%s-%d after a restart (clean: %t): Apache Kafka has %s, Tidemark %s", t.name, i, clean, k, o)
 			}
 		}
