@@ -23,7 +23,8 @@ func TestFranzGoShareSuite(t *testing.T) {
 	tests := []string{"TestShareGroup", "TestShareGroupETL", "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin",
 		"TestConsumeRegexShareSkipsInternal"}
 	program := buildFranzGoTests(t)
-	t.Setenv("KGO_SEEDS", newCluster(t, shareStatePartitions).Bootstrap())
+	// The consumers of TestShareGroupETL can release one record five times, and the default limit would then archive it.
+	t.Setenv("KGO_SEEDS", newCluster(t, shareStatePartitions, "group.share.delivery.count.limit=10").Bootstrap())
 	t.Setenv("KGO_TEST_RECORDS", cmp.Or(os.Getenv("KGO_TEST_RECORDS"), "20000"))
 	for i := 1; i <= 5 && !t.Failed(); i++ {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
