@@ -137,7 +137,7 @@ func (w *world) checkRound(r placement.Round) {
 		sending[from], receiving[to] = sending[from]+tenths, receiving[to]+tenths
 	}
 	for id, p := range w.partitions {
-		// The planner owns a reassignment that only removes replicas down to the requested factor, whoever started it.
+		// The planner owns a reassignment that only removes replicas down to the requested factor, even from another tool.
 		owned := len(p.Adding) == 0 && len(without(p.Replicas, p.Removing)) == in.Factors[id.TopicID]
 		foreign = foreign || w.foreign[id] && !owned
 		if len(p.Adding) > 0 && !w.foreign[id] && p.Leader != model.NoBroker {
