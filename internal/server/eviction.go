@@ -167,8 +167,7 @@ func (g *Gate) replacedByLocked(c *Conn) *Conn {
 	if victim == nil || among.MayEvict(c.Owner()) {
 		return victim
 	}
-	idle := moment()-time.Duration(victim.lastActive()) >= abandonedAfter
-	if idle && victim.paused.Load() == 0 && !victim.awaitsMemory.Load() && !victim.working() {
+	if victim.idleTime() >= abandonedAfter {
 		return victim
 	}
 	return nil

@@ -378,9 +378,8 @@ func (s *Server) sweepLoop() {
 		case <-s.stop:
 			return
 		}
-		limit := int64(moment() - s.cfg.IdleTimeout)
 		for _, c := range s.snapshot() {
-			if c.active.Load() < limit && !c.working() && !c.awaitsMemory.Load() && c.paused.Load() == 0 {
+			if c.idleTime() > s.cfg.IdleTimeout {
 				if c.stats != nil {
 					c.stats.idle.Add(1)
 				}
@@ -388,6 +387,15 @@ func (s *Server) sweepLoop() {
 			}
 		}
 	}
+}
+
+// idleTime is the time without progress, or 0 while the server makes the connection wait. A throttle or a
+// wait for memory updates active before it ends, so active must be read last.
+func (c *Conn) idleTime() time.Duration {
+	if c.paused.Load() != 0 || c.awaitsMemory.Load() || c.working() {
+		return 0
+	}
+	return moment() - time.Duration(c.lastActive())
 }
 
 // working reports whether the next answer is still being worked on. If it only

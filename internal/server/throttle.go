@@ -34,9 +34,11 @@ func (c *Conn) waitOutThrottle() error {
 	for {
 		until := c.paused.Load()
 		d := time.Until(time.Unix(0, until))
-		if d <= 0 && c.paused.CompareAndSwap(until, 0) {
-			c.active.Store(int64(moment())) // throttled time is not idle time
-			return nil
+		if d <= 0 {
+			c.active.Store(int64(moment())) // throttled time is not idle time; see idleTime for the order
+			if c.paused.CompareAndSwap(until, 0) {
+				return nil
+			}
 		}
 		if s, ok := c.sock.(interface{ left() bool }); ok && c.in.r == c.in.w && s.left() {
 			return io.EOF
