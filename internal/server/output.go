@@ -212,6 +212,9 @@ func (c *Conn) enqueue(r *Request, items []item) {
 		r.items = slices.Clone(items)
 		return
 	}
+	if r.answeredAt > 0 && len(items) > 0 && o.mu.bytes == 0 {
+		c.active.Store(int64(r.at + r.answeredAt)) // the client had nothing to read until now
+	}
 	o.releaseLocked(r, items)
 	for o.mu.head < len(o.mu.pending) && o.mu.pending[o.mu.head].ready {
 		next := o.mu.pending[o.mu.head]

@@ -389,13 +389,15 @@ func (s *Server) sweepLoop() {
 	}
 }
 
-// idleTime is the time without progress, or 0 while the server makes the connection wait. A throttle or a
-// wait for memory updates active before it ends, so active must be read last.
+// idleTime is the time without progress, or 0 while the server makes the connection wait. Each such
+// wait updates active before it ends, so active must be read last.
 func (c *Conn) idleTime() time.Duration {
-	if c.paused.Load() != 0 || c.awaitsMemory.Load() || c.working() {
+	// The end of a throttle stays in paused until the next request, if it began while the reader was waiting.
+	sinceThrottle := time.Since(time.Unix(0, c.paused.Load()))
+	if sinceThrottle <= 0 || c.awaitsMemory.Load() || c.working() {
 		return 0
 	}
-	return moment() - time.Duration(c.lastActive())
+	return min(sinceThrottle, moment()-time.Duration(c.lastActive()))
 }
 
 // working reports whether the next answer is still being worked on. If it only
