@@ -389,8 +389,8 @@ func (s *Server) sweepLoop() {
 	}
 }
 
-// idleTime is the time without progress, or 0 while the server makes the connection wait. Each such
-// wait updates active before it ends, so active must be read last.
+// idleTime is the time without progress, or 0 while the server makes the connection wait. A throttle, a
+// wait for memory and an asynchronous response update active before they end, so active must be read last.
 func (c *Conn) idleTime() time.Duration {
 	// The end of a throttle stays in paused until the next request, if it began while the reader was waiting.
 	sinceThrottle := time.Since(time.Unix(0, c.paused.Load()))
