@@ -41,6 +41,7 @@ type Proxy struct {
 	cancel    context.CancelFunc
 	late      sync.WaitGroup
 	writing   sync.Map // a *sync.Mutex for each URI that has been written
+	written   sync.Map // for each path, the time.Time at which its latest write ended
 }
 
 // NewProxy listens on a free loopback port and forwards to target, a host and port.
@@ -127,13 +128,41 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	panic(http.ErrAbortHandler) // closes the connection
 }
 
-// roundTrip serializes the writes of an object. If two overlap, S3 keeps one of them, but rclone can delete the object.
+// roundTrip gives rclone the consistency of S3.
 func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodPut {
-		stored, _ := p.writing.LoadOrStore(r.URL.RequestURI(), new(sync.Mutex))
-		lock := stored.(*sync.Mutex)
-		lock.Lock()
-		defer lock.Unlock()
+	switch r.Method {
+	case http.MethodPut:
+		return p.write(r)
+	case http.MethodGet:
+		return p.read(r)
+	}
+	return p.transport.RoundTrip(r)
+}
+
+// write serializes the writes of an object. If two overlap, S3 keeps one of them, but rclone can delete the object.
+func (p *Proxy) write(r *http.Request) (*http.Response, error) {
+	stored, _ := p.writing.LoadOrStore(r.URL.RequestURI(), new(sync.Mutex))
+	lock := stored.(*sync.Mutex)
+	lock.Lock()
+	defer lock.Unlock()
+	resp, err := p.transport.RoundTrip(r)
+	p.written.Store(r.URL.Path, time.Now())
+	p.written.Store(anyObject, time.Now())
+	return resp, err
+}
+
+// anyObject is the key in Proxy.written that every write updates.
+const anyObject = ""
+
+// read sees every completed write. After concurrent writes to one directory, rclone can miss an object or report a
+// shorter size until its cache expires.
+func (p *Proxy) read(r *http.Request) (*http.Response, error) {
+	path := r.URL.Path
+	if r.URL.Query().Has("list-type") {
+		path = anyObject
+	}
+	if ended, ok := p.written.Load(path); ok {
+		p.wait(r.Context(), dirCacheTime-time.Since(ended.(time.Time)))
 	}
 	return p.transport.RoundTrip(r)
 }

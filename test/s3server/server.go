@@ -29,6 +29,8 @@ const (
 	SecretKey = "test-secret-key-that-no-message-may-show"
 )
 
+const dirCacheTime = 50 * time.Millisecond
+
 // Server is a running S3 server. Its Proxy is the endpoint for clients.
 type Server struct {
 	*Proxy
@@ -80,7 +82,7 @@ func Run(root string) (s *Server, stop func(), err error) {
 	// With a short directory cache the server notices what a test does to the files; with none, it spins and stalls requests.
 	// Without ETags it hashes no object for a ranged read.
 	cmd := exec.Command(rclone, "serve", "s3", "--config", "", "--addr", "127.0.0.1:0", "--auth-key", AccessKey+","+SecretKey,
-		"--dir-cache-time", "50ms", "--etag-hash", "", root)
+		"--dir-cache-time", dirCacheTime.String(), "--etag-hash", "", root)
 	cmd.Env = []string{"HOME=" + root}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	log, err := cmd.StderrPipe()
