@@ -40,8 +40,9 @@ type Proxy struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	late      sync.WaitGroup
-	writing   sync.Map // a *sync.Mutex for each URI that has been written
-	written   sync.Map // for each path, the time.Time at which its latest write ended
+	writing   sync.Map   // a *sync.Mutex for each URI that has been written
+	written   sync.Map   // for each path, the time.Time at which its latest write ended
+	stamping  sync.Mutex // keeps those times from moving backwards
 }
 
 // NewProxy listens on a free loopback port and forwards to target, a host and port.
@@ -128,7 +129,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	panic(http.ErrAbortHandler) // closes the connection
 }
 
-// roundTrip gives rclone the consistency of S3.
+// roundTrip serializes writes, and delays reads until completed writes are visible.
 func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
 	switch r.Method {
 	case http.MethodPut:
@@ -146,6 +147,8 @@ func (p *Proxy) write(r *http.Request) (*http.Response, error) {
 	lock.Lock()
 	defer lock.Unlock()
 	resp, err := p.transport.RoundTrip(r)
+	p.stamping.Lock()
+	defer p.stamping.Unlock()
 	p.written.Store(r.URL.Path, time.Now())
 	p.written.Store(anyObject, time.Now())
 	return resp, err
@@ -162,7 +165,7 @@ func (p *Proxy) read(r *http.Request) (*http.Response, error) {
 		path = anyObject
 	}
 	if ended, ok := p.written.Load(path); ok {
-		p.wait(r.Context(), dirCacheTime-time.Since(ended.(time.Time)))
+		p.wait(r.Context(), 2*dirCacheTime-time.Since(ended.(time.Time))) // a directory read can outlast the write
 	}
 	return p.transport.RoundTrip(r)
 }
