@@ -117,7 +117,7 @@ bench: build ## Run a short benchmark
 
 # A target with -publish stores its figures in docs/reference, and regenerates the tables of the manual and of README.md.
 bench-clients: build ## Compare Tidemark and Apache Kafka with real clients
-	$(GO) run ./bench/run -reuse -systems tidemark,kafka -scenarios clients -rounds 3 -heat 180 -warmup 1.5 -seconds 3 -max-mb 1000 \
+	$(GO) run ./bench/run -reuse -systems tidemark,kafka -scenarios clients -rounds 3 -heat 360 -warmup 1.5 -seconds 3 -max-mb 1000 \
 		-disk $(DISK) -json bin/bench-clients.json -publish clients $(BENCH)
 
 # The warm-up outlasts what a new topic causes: recompilation in Apache Kafka, and a release of memory after 5 s in Tidemark.
@@ -185,7 +185,7 @@ bench-reference: build ## Measure a broker with 10,000 filled replicas and 10,00
 		-json bin/bench-reference.json $(BENCH)
 
 bench-pinned: build ## Measure broker CPU time per record, with brokers and clients on separate cores
-	$(GO) run ./bench/run -reuse -systems tidemark,kafka -scenarios pinned -rounds 3 -heat 360 -warmup 1 -seconds 3 -max-mb 1500 \
+	$(GO) run ./bench/run -reuse -systems tidemark,kafka -scenarios pinned -rounds 3 -heat 840 -warmup 1 -seconds 3 -max-mb 1500 \
 		-json bin/bench-pinned.json -publish pinned $(BENCH)
 
 # The figures of docs/operations/tuning.md. TUNING takes flags and scenario names; TUNING=-h lists them.
