@@ -6,6 +6,8 @@ SHELL := /bin/bash
 VERSION := $(shell git describe --tags --always --abbrev=8 --dirty 2>/dev/null || echo unknown)
 COMMIT  := $(shell git rev-parse --short=8 HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X tidemark/internal/cli.version=$(VERSION) -X tidemark/internal/cli.commit=$(COMMIT)
+# The linker drops the debug information (-w), so the compiler need not produce it.
+COMPILE := -trimpath -gcflags=all=-dwarf=false
 GO      ?= go
 FUZZTIME ?= 20s
 COUNT   ?= 1
@@ -16,7 +18,7 @@ PREFIX  ?= /usr/local
 .PHONY: build help install package module deps dev test test-integration test-long test-race check sim histories faults chaos procedures incidents power-cuts mutants fuzz conformance bench bench-clients bench-light bench-distance bench-mirrors bench-shares bench-render bench-micro bench-kafka bench-flush bench-txn bench-core bench-raw bench-tls bench-console bench-volume bench-pinned bench-tuning soak console pictures generate clean
 
 build: ## Build bin/tidemark
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/tidemark
+	CGO_ENABLED=0 $(GO) build $(COMPILE) -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/tidemark
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -29,7 +31,7 @@ dev: build ## Run a local cluster
 # The program, its unit, settings, man pages and completion. PREFIX=$HOME/.local needs no root.
 # The generator has the flags of build, so that it reuses the compiled packages.
 install: build ## Install the binary, unit, configuration and man pages under PREFIX
-	CGO_ENABLED=0 $(GO) run -trimpath ./packaging/manual bin/share $(shell git log -1 --format=%cs 2>/dev/null || date +%F)
+	CGO_ENABLED=0 $(GO) run $(COMPILE) ./packaging/manual bin/share $(shell git log -1 --format=%cs 2>/dev/null || date +%F)
 	@DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' scripts/install '$(BIN)' bin/share
 
 # tar.gz, .deb, .rpm and container images in bin/package. For one architecture: make package ARCHS=amd64

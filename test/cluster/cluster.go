@@ -111,7 +111,7 @@ func Binary(t testing.TB) string {
 		cmd := exec.Command("go", "build", "-o", build.bin, "tidemark/cmd/tidemark") // reuses what go test ./... has compiled
 		if !level.IsQuick() {
 			// Packages and images need the static binary of make build.
-			cmd = exec.Command("go", "build", "-trimpath", "-o", build.bin, "tidemark/cmd/tidemark")
+			cmd = exec.Command("go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-o", build.bin, "tidemark/cmd/tidemark")
 			cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		}
 		if out, err := cmd.CombinedOutput(); err != nil {

@@ -23,7 +23,8 @@ func TestInstallFromAClone(t *testing.T) {
 		t.Helper()
 		cmd := exec.Command("sh", "-ec", command)
 		// Without the folder's name in them, what was compiled for other tests serves here, too.
-		cmd.Dir, cmd.Env = src, append(os.Environ(), "GOFLAGS=-trimpath", "GOBIN="+dir, "PREFIX="+prefix, "CGO_ENABLED=0")
+		cmd.Dir, cmd.Env = src, append(os.Environ(), "GOFLAGS=-trimpath -gcflags=all=-dwarf=false",
+			"GOBIN="+dir, "PREFIX="+prefix, "CGO_ENABLED=0")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", command, err, out)

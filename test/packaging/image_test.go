@@ -27,7 +27,7 @@ func buildImage(t *testing.T) string {
 	}
 	cmd := exec.Command("sh", "-c", command)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "VERSION=v0-image", "COMMIT=abcdef", "GOFLAGS=-mod=readonly")
+	cmd.Env = append(os.Environ(), "VERSION=v0-image", "COMMIT=abcdef", "GOFLAGS=-mod=readonly -gcflags=all=-dwarf=false")
 	if b, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s\n%v\n%s", command, err, b)
 	}
