@@ -229,7 +229,7 @@ func TestEmptiedTopic(t *testing.T) {
 
 // The previous release writes the first backups, and reads the later ones. The offline partition takes a minute.
 func TestOfflinePartitionAndPreviousRelease(t *testing.T) {
-	level.Integration(t)
+	level.Long(t)
 	t.Parallel()
 	previous, dir := cluster.BuildRelease(t, cluster.FourthRelease), t.TempDir()
 	s, c := startSite(t)

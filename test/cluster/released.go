@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"tidemark/test/level"
 )
 
 // The commits of the published releases.
@@ -17,10 +19,20 @@ const (
 	ThirdRelease  = "c9e85011"
 	FourthRelease = "bb85bf92"
 	FifthRelease  = "def1c0cd"
+	LatestRelease = FifthRelease
 )
 
 // Releases lists every release that users may upgrade from, oldest first.
 var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease}
+
+// OlderIfLong returns an older release at the long level, and otherwise the latest.
+// The integration level builds only the latest, because each build takes minutes.
+func OlderIfLong(older string) string {
+	if level.IsLong() {
+		return older
+	}
+	return LatestRelease
+}
 
 // DisableShareGroups lets the releases up to c9e85011 run in a cluster that this build has formatted.
 func (c *Cluster) DisableShareGroups() {

@@ -221,6 +221,7 @@ func TestLowerReplicationFactorAndMinISRTogether(t *testing.T) {
 }
 
 func TestCLIDrivesMovesUnderOlderControllers(t *testing.T) {
+	level.Long(t)
 	o := growingCluster(t, cluster.Options{Nodes: 4, Program: cluster.BuildRelease(t, cluster.SecondRelease)})
 	cluster.CreateTopic(t, o.c.Bootstrap(), "orders", 12, 2, map[string]string{"min.insync.replicas": "1"})
 	load := cluster.StartWorkload(t, o.c.Bootstrap(), "orders", 12)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/cluster"
+	"tidemark/test/level"
 	"tidemark/test/wait"
 )
 
@@ -129,6 +130,7 @@ func TestStrayIsRestoredIntoANewTopic(t *testing.T) {
 // Release c9e85011 formed an empty quorum when the order of log.dirs changed. With the old order, the
 // topics were back, but empty.
 func TestStraysOfSwappedLogDirsAreRestored(t *testing.T) {
+	level.Long(t)
 	order := func(n *cluster.Node, first, second string) string {
 		return "log.dirs=" + filepath.Join(n.Dir, first) + "," + filepath.Join(n.Dir, second)
 	}

@@ -84,7 +84,7 @@ func deleteWhileOffline(t *testing.T, pastLimit bool) {
 	}
 }
 
-// survivesDowngrade checks that an earlier release opens a log with the files that it doesn't
+// survivesDowngrade checks that an earlier release opens a log with files that it may not
 // know, and that this release opens the log again afterwards.
 func (k compactedTable) survivesDowngrade(c *cluster.Cluster, n *cluster.Node) {
 	t, dir := k.t, filepath.Join(n.Dir, "table-0")
@@ -96,7 +96,7 @@ func (k compactedTable) survivesDowngrade(c *cluster.Cluster, n *cluster.Node) {
 	for _, other := range c.Nodes[1:3] {
 		other.Stop()
 	}
-	for _, program := range []string{cluster.BuildRelease(t, cluster.SecondRelease), n.Program} {
+	for _, program := range []string{cluster.BuildRelease(t, cluster.OlderIfLong(cluster.SecondRelease)), n.Program} {
 		n.Stop()
 		if err := os.MkdirAll(filepath.Join(dir, "before-rebuild"), 0o755); err != nil {
 			t.Fatal(err)

@@ -255,10 +255,10 @@ func TestAbortUnderACoordinatorThatIsBehind(t *testing.T) {
 }
 
 // The aborted transaction is too long for a fetch to find its marker, so the consumer waits for the
-// verification. The directory changes hands with the latest release in between.
+// verification. The directory changes hands with a release in between.
 func TestDeletedTransactionIndexExposesNothing(t *testing.T) {
 	level.Integration(t)
-	old, current := cluster.BuildRelease(t, cluster.ThirdRelease), cluster.Binary(t)
+	old, current := cluster.BuildRelease(t, cluster.OlderIfLong(cluster.ThirdRelease)), cluster.Binary(t)
 	c := txnOutageCluster(t, cluster.Options{Nodes: 1, Program: old})
 	n := c.Node(1)
 	n.Expect("txnindex")

@@ -18,7 +18,11 @@ import (
 // fails and no record is lost. While both versions run, topics are created and a group's offsets are
 // fetched and committed.
 func TestRollingUpgradeAndBack(t *testing.T) {
-	for _, release := range cluster.Releases {
+	releases := []string{cluster.LatestRelease}
+	if level.IsLong() {
+		releases = cluster.Releases
+	}
+	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			before := cluster.BuildRelease(t, release)
 			rollForwardAndBack(t, cluster.New(t, cluster.Options{Nodes: 3, Program: before}), before)

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/test/cluster"
+	"tidemark/test/level"
 	"tidemark/test/wait"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,6 +20,7 @@ const releaseWithoutCoordinators = cluster.SecondRelease
 
 // Follows docs/operations/upgrade.md: upgrade, enable, disable, downgrade and upgrade again.
 func TestEnablingTransactionsAfterAnUpgrade(t *testing.T) {
+	level.Long(t)
 	old, current := cluster.BuildRelease(t, releaseWithoutCoordinators), cluster.Binary(t)
 	roles := map[int]string{1: "broker,controller", 2: "broker"}
 	c := cluster.New(t, cluster.Options{Nodes: 2, Program: old, Roles: func(id int) string { return roles[id] },
@@ -95,6 +97,7 @@ func TestEnablingTransactionsAfterAnUpgrade(t *testing.T) {
 
 // An older active controller accepts any feature update, so the upgraded broker must keep the gate.
 func TestOlderControllerKeepsTransactionsDisabled(t *testing.T) {
+	level.Long(t)
 	old, current := cluster.BuildRelease(t, releaseWithoutCoordinators), cluster.Binary(t)
 	roles := map[int]string{1: "controller", 2: "broker"}
 	c := cluster.New(t, cluster.Options{Nodes: 2, Program: old, Roles: func(id int) string { return roles[id] }})

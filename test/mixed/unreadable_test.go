@@ -48,7 +48,7 @@ func appendTwice(t *testing.T, bootstrap, topic string) (value string, err error
 // An earlier release stores a value on which an Apache Kafka broker exits. After the upgrade and the repair,
 // that broker joins again, and every directory can return to Apache Kafka.
 func TestRepairUnreadableMetadata(t *testing.T) {
-	level.Integration(t)
+	level.Long(t)
 	c := cluster.New(t, cluster.Options{Nodes: 2, Program: cluster.BuildRelease(t, "c9e85011"),
 		Roles: func(id int) string { return map[int]string{1: "broker,controller", 2: "broker"}[id] }})
 	a := join(t, c, false)
