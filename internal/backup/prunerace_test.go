@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/objstore"
+	"tidemark/test/level"
 )
 
 // randomWeeks returns a history for weekly, and the week of each topic's last intact copy.
@@ -48,7 +49,7 @@ func (s *scene) wantRestorable(backups []PrunedBackup, weeks map[string]int, whe
 
 // At each of its requests, a prune is either killed or overtaken by a second one.
 func TestPruneKeepsLastCopiesAtEveryStep(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range level.Size[uint64](2, 6) {
 		history, last := randomWeeks(seed)
 		for step, reached := int64(1), true; reached; step++ {
 			for _, killed := range []bool{true, false} {

@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"
 	"tidemark/internal/vfs"
+	"tidemark/test/level"
 )
 
 var historySeed = flag.Uint64("history-seed", 0, "run only this history")
@@ -40,7 +41,7 @@ func historySeeds(n int) []uint64 {
 // changes, of which the broker hears late. In the end each in-sync set has those who
 // fetch, and leader and controller agree on it.
 func TestRandomProposals(t *testing.T) {
-	for _, seed := range historySeeds(100) {
+	for _, seed := range historySeeds(level.Size(20, 100)) {
 		synctest.Test(t, func(t *testing.T) {
 			h := newProposals(t, seed)
 			defer h.end()

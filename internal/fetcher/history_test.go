@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/pipeline"
 	sessions "tidemark/internal/session"
+	"tidemark/test/level"
 )
 
 var historySeed = flag.Uint64("history-seed", 0, "run only this history")
@@ -25,7 +26,7 @@ var historySeed = flag.Uint64("history-seed", 0, "run only this history")
 // has ended, the follower's logs, high watermarks and log starts are their leaders',
 // without a further record. Every other history has distant leaders, which pipeline.
 func TestRandomHistories(t *testing.T) {
-	seeds := make([]uint64, 500)
+	seeds := make([]uint64, level.Size(100, 500))
 	for i := range seeds {
 		seeds[i] = uint64(i + 1)
 	}

@@ -31,7 +31,7 @@ type simulation struct {
 
 // TestSimulation reruns one seed with -run 'TestSimulation/^42$'.
 func TestSimulation(t *testing.T) {
-	seeds := uint64(300)
+	seeds := level.Size[uint64](60, 300)
 	if level.IsLong() {
 		seeds = 10_000
 	}

@@ -15,7 +15,7 @@ import (
 // TestSimulation mixes random intent with broker failures, controller failovers and other tools.
 // No safety rule may break, and once the faults stop, everything feasible must complete.
 func TestSimulation(t *testing.T) {
-	seeds := uint64(60)
+	seeds := level.Size[uint64](15, 60)
 	if level.IsLong() {
 		seeds = 10_000
 	}

@@ -62,7 +62,7 @@ func isPackageTest(t test) bool { return t.plain && !t.optIn }
 func isSimulation(t test) bool { return t.dir == simulator || t.dir == mirrorSimulator }
 
 // isRaced selects the race detector's share of the integration level. The long level has the rest: the
-// expensive tests that repeat one goroutine's work on many inputs, as nearly all in commitlog do, and the CLI.
+// expensive tests that repeat one goroutine's work on many inputs, as nearly all in commitlog do, and outerPackage.
 func (tr *tree) isRaced(t test) bool {
 	if t.dir == "internal/commitlog" {
 		return t.spawns
@@ -70,10 +70,11 @@ func (tr *tree) isRaced(t test) bool {
 	if t.dir == "internal/api/groups" && t.name == "TestLimits" {
 		return false
 	}
-	return tr.concurrent[t.dir] && t.dir != simulator && !sweep.MatchString(t.name) && !commandPackage.MatchString(t.dir)
+	return tr.concurrent[t.dir] && t.dir != simulator && !sweep.MatchString(t.name) && !outerPackage.MatchString(t.dir)
 }
 
-var commandPackage = regexp.MustCompile(`^internal/(cli|ops|backup|serde)(/|$)`)
+// outerPackage matches the tools, and the server's diagnosis and optional features.
+var outerPackage = regexp.MustCompile(`^internal/(cli|ops|backup|serde|admin|audit|console|diagnosis|status|mirror|objstore|tier)(/|$)`)
 
 var sweep = regexp.MustCompile(`Sweep|AtEveryStep|^TestTooMuch|^Test(LargeRequests?|OversizedTransaction|CaptureEndsAtItsSize|` +
 	`RandomProposals|FlushIntervals|AppendBatchesEqualsSeparateAppends|AbortsAreFoundInLaterSegments|WALCrashInsideOperations)$`)

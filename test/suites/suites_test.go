@@ -9,14 +9,18 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"tidemark/test/wait"
 )
 
+// repositoryTree is shared, because parsing the repository takes seconds.
+var repositoryTree = sync.OnceValues(func() (*tree, error) { return loadTree("../..") })
+
 func TestEveryTestHasOneLevel(t *testing.T) {
-	tr, err := loadTree("../..")
+	tr, err := repositoryTree()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +35,7 @@ func TestEveryTestHasOneLevel(t *testing.T) {
 }
 
 func TestShortFormsRunInFullAtTheIntegrationLevel(t *testing.T) {
-	tr, err := loadTree("../..")
+	tr, err := repositoryTree()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +229,7 @@ func TestInterruptEndsAllSuites(t *testing.T) {
 }
 
 func TestRaceDetectorRunsSynctestOnOneCPU(t *testing.T) {
-	tr, err := loadTree("../..")
+	tr, err := repositoryTree()
 	if err != nil {
 		t.Fatal(err)
 	}
