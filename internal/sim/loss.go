@@ -91,7 +91,7 @@ func (c *checker) survives(h *hosted, l *ledger, epoch model.LeaderEpoch) bool {
 		delete(l.where, producerSeq{b.id, b.seq})
 	}
 	l.batches = l.batches[:i]
-	l.forked, l.fork, l.hw, l.bare = true, epoch, cut, h.p.LogStart()
+	l.forked, l.fork, l.hw, l.bare = true, epoch, cut, c.readable(h, h.p.LogStart())
 	h.verified = min(h.verified, cut)
 	for _, k := range c.w.clients.consumers {
 		if k.part == l.part {

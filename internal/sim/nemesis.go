@@ -11,6 +11,8 @@ import (
 
 // nemesis breaks things, and mends them again.
 type nemesis struct {
+	backlog backlog
+
 	w     *World
 	alter int  // answers to AlterPartition still to lose
 	sends int  // requests of it still to lose
@@ -473,10 +475,11 @@ const restMax = 30 * second
 func (n *nemesis) rest() {
 	w := n.w
 	why := w.check.unrest()
+	draining := n.backlog.drains(w) && w.waitsForReader(why)
 	switch {
 	case why == "" && w.now > w.cfg.Heal+2*second:
 		w.done = true
-	case w.now > max(w.cfg.Heal, n.lastFault)+restMax+w.probation() && !w.uploadsCatchUp():
+	case w.now > max(w.cfg.Heal, n.lastFault)+restMax+w.probation() && !w.uploadsCatchUp() && !draining:
 		w.fail("no rest %d s after the last fault: %s", restMax/second, cmp.Or(w.check.unrestBesidesUploads(), why))
 	default:
 		w.after(500*ms, nil, "rest?", n.rest)

@@ -43,7 +43,7 @@ func (c *checker) unrest() string {
 	}
 	for _, k := range w.clients.consumers {
 		if l := c.ledger(k.part); k.offset < l.hw && !c.deletedIDs[k.topic] {
-			return fmt.Sprintf("consumer of %s is at %d of %d", k.tp, k.offset, l.hw)
+			return fmt.Sprintf("%s %s is at %d of %d", consumerLags, k.tp, k.offset, l.hw)
 		}
 	}
 	return c.leftovers()

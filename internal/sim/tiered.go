@@ -136,6 +136,9 @@ func (b *broker) expire(h *hosted) {
 	}
 	if plan.LogStart > v.LogStart {
 		w.logf(&b.node, "log start of %s moves to %d", h.tp, plan.LogStart)
+		if !w.phased() && w.tieringDisabled() { // it can see its predecessor's purge before the disabling
+			w.check.deleted(h.part, min(plan.LogStart, h.p.LocalStart()))
+		}
 		b.trouble("advance the log start", h.p.AdvanceLogStart(v.Epoch, plan.LogStart))
 		b.perform(h)
 	}
