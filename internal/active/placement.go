@@ -52,8 +52,11 @@ func (c *Controller) stopPlacer() {
 
 // wakePlacer is called when records have been committed.
 func (c *Controller) wakePlacer(recs []metadata.Record) {
-	_, noOp := recs[0].(*metadata.NoOpRecord)
-	if p := c.placer.Load(); p != nil && !noOp {
+	changed := slices.ContainsFunc(recs, func(r metadata.Record) bool {
+		_, noOp := r.(*metadata.NoOpRecord)
+		return !noOp
+	})
+	if p := c.placer.Load(); p != nil && changed {
 		select {
 		case p.changed <- struct{}{}:
 		default:
