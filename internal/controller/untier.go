@@ -9,7 +9,8 @@ import (
 	"tidemark/internal/tier"
 )
 
-// TierReport is a broker's tier.Report. Its response is a *Result. An outdated report changes nothing and succeeds.
+// TierReport is a broker's tier.Report. Its response is a *Result. An outdated report changes nothing,
+// and only one with Purging fails.
 type TierReport struct {
 	Broker model.BrokerID
 	Epoch  model.BrokerEpoch
@@ -19,6 +20,12 @@ type TierReport struct {
 func (c *Core) decideTierReport(t *step, r *TierReport) *Result {
 	if res := checkEpoch(t.img.Brokers[r.Broker], r.Broker, r.Epoch); res.Failed() {
 		return &res
+	}
+	if r.Purging != "" {
+		if t.img.IsTiered(r.Purging) {
+			return new(fail(InvalidConfig, "Topic %s is tiered again.", r.Purging))
+		}
+		t.emit(&metadata.NoOpRecord{}) // the response waits for its commit, which a deposed controller cannot achieve
 	}
 	if !r.StoreID.IsZero() && r.PreviousStoreID == t.img.StoreID() {
 		t.emit(configRecord(metadata.Resource{Type: metadata.BrokerResource}, metadata.StoreIDConfig, new(r.StoreID.String())))

@@ -108,6 +108,10 @@ func TestDisablingWaitsForEveryReplica(t *testing.T) {
 		t.Fatal("the topic stays tiered although every replica has its records")
 	}
 
+	mayPurge := func() bool { return !s.decide(&TierReport{1, s.epoch(1), tier.Report{Purging: "t"}}).(*Result).Failed() }
+	if before := s.img.Offset; !mayPurge() || s.img.Offset == before {
+		t.Fatal("the purge of an untiered topic was rejected, or confirmed without a commit")
+	}
 	set("remote.log.delete.on.disable=false")
 	if !s.img.PurgesTier("t") {
 		t.Fatal("the objects would stay")
@@ -117,8 +121,12 @@ func TestDisablingWaitsForEveryReplica(t *testing.T) {
 		t.Fatal("the mark outlasts the objects")
 	}
 
-	set("tiered")
-	set(disable)
+	if set("tiered"); mayPurge() {
+		t.Fatal("a leader that has missed the enabling may purge")
+	}
+	if set(disable); mayPurge() {
+		t.Fatal("a leader may purge while the replicas copy their records back")
+	}
 	override := ConfigChange{Resource: topicResource("t"), Ops: []ConfigOp{{Name: metadata.TierDisablingConfig, Op: ConfigDelete}}}
 	s.decide(&IncrementalAlterConfigs{Resources: []ConfigChange{override}})
 	if now := s.img.Topics.ByName["t"].Partitions[0]; s.img.IsTiered("t") || len(now.ELR) > 0 || now.LeaderEpoch != epoch+1 {

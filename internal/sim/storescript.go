@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
+	"tidemark/internal/partition"
 	"tidemark/internal/tier"
 )
 
@@ -99,8 +100,10 @@ func (b *broker) applyEnabling(h *hosted) {
 	b.perform(h)
 }
 
-func (r *remoteLog) trustedEnd(end model.Offset, enabled bool) model.Offset {
-	end, wait := r.purge.RemoteEnd(end, r.index.Len(), enabled, epoch0.Add(dur(r.b.w.now)))
+func (r *remoteLog) trustedEnd(end model.Offset, p *partition.Partition) model.Offset {
+	w, settings := r.b.w, p.Settings().Tier
+	end, wait := r.purge.RemoteEnd(tier.Replica{RemoteEnd: end, Segments: r.index.Len(), HasRemoteRange: p.Log().HasRemoteRange(),
+		Enabled: settings.Enabled, Disabling: settings.Disabling, DeleteOnDisable: w.store.enabledAt > 0}, epoch0.Add(dur(w.now)))
 	r.changed = r.changed || wait > 0
 	return end
 }

@@ -30,7 +30,7 @@ func (b *broker) manageTiers() {
 			r.catchUp()
 		}
 		if !r.loaded || b.disk.failed != nil {
-			r.trustedEnd(model.NoOffset, h.p.Settings().Tier.Enabled)
+			r.trustedEnd(model.NoOffset, h.p)
 			continue
 		}
 		if r.changed {
@@ -73,7 +73,7 @@ func (b *broker) record(of part, r *remoteLog, s tier.Segment, state tier.State,
 func (b *broker) upload(h *hosted) {
 	r, v, store := h.remote, h.p.Tier(), &b.w.store
 	end := lineageOf(&r.index, v).RemoteEnd()
-	if h.p.SetRemoteEnd(v, r.trustedEnd(end, v.Settings.Enabled)); !v.Leads || !v.Settings.Enabled || !r.uploading.IsZero() {
+	if h.p.SetRemoteEnd(v, r.trustedEnd(end, h.p)); !v.Leads || !v.Settings.Enabled || !r.uploading.IsZero() {
 		return
 	}
 	if v.Settings.Disabling || !b.ownsBucket(tier.MarkerAgeForUpload) {

@@ -53,3 +53,9 @@ func TestTieredPhases(t *testing.T) {
 		t.Error("a phase never occurred")
 	}
 }
+
+func TestReplicaThatMissedTheDisablingKeepsItsRecords(t *testing.T) {
+	if err := NewWorld(274877910163, false).Run(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -13,7 +13,7 @@ import (
 // ReplicaTier is the state of a tiered replica. The offsets [LogStart, LocalStart) are only in the remote store.
 type ReplicaTier struct {
 	LocalStart   model.Offset `json:"localStart"`
-	RemoteEnd    model.Offset `json:"remoteEnd"`   // -1 until the remote log metadata is loaded
+	RemoteEnd    model.Offset `json:"remoteEnd"`   // -1 while unknown, as until the remote log metadata is loaded
 	RemoteBytes  int64        `json:"remoteBytes"` // only from the leader
 	LagSegments  int          `json:"lagSegments"` // closed segments that are not uploaded
 	LagBytes     int64        `json:"lagBytes"`

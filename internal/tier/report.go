@@ -14,6 +14,10 @@ type Report struct {
 	Local   string       `json:"local,omitempty"`
 	Request model.Offset `json:"request,omitempty"` // from metadata.TierDisabling
 
+	// Purging is an untiered topic whose segments this broker is about to delete. The controller rejects the report
+	// if the topic is tiered again. Releases before 0.6 and Apache Kafka accept it.
+	Purging string `json:"purging,omitempty"`
+
 	// Purged is a topic that is marked with metadata.TierPurge, and has no remote segment left.
 	Purged string `json:"purged,omitempty"`
 }

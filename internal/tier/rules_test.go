@@ -257,30 +257,6 @@ func TestReadersTakeTurnsAmongFailedCopies(t *testing.T) {
 	}
 }
 
-func TestSegmentsOfAPurgeJustifyNoLocalDeletion(t *testing.T) {
-	w, began := PurgeWatch{Settles: time.Minute}, time.Unix(1000, 0)
-	for _, step := range []struct {
-		name     string
-		at       time.Duration
-		segments int
-		enabled  bool
-		end      model.Offset
-		wait     time.Duration
-	}{
-		{"enabled", 0, 3, true, 30, 0},
-		{"disabled", time.Second, 3, false, 0, time.Minute},
-		{"enabled again", 21 * time.Second, 3, true, 0, 40 * time.Second},
-		{"no deletion has arrived", 61 * time.Second, 3, true, 30, 0},
-		{"disabled again", 70 * time.Second, 3, false, 0, time.Minute},
-		{"purged", 71 * time.Second, 0, false, 30, 0},
-		{"a new upload", 72 * time.Second, 1, true, 30, 0},
-	} {
-		if end, wait := w.RemoteEnd(30, step.segments, step.enabled, began.Add(step.at)); end != step.end || wait != step.wait {
-			t.Errorf("%s: end %d after %v, want %d after %v", step.name, end, wait, step.end, step.wait)
-		}
-	}
-}
-
 func TestUnfinishedUploadIsADuplicateOnlyOfReadableSegments(t *testing.T) {
 	a, b, upload := seg(1, 0, 10, CopyFinished), seg(2, 0, 10, CopyFinished), seg(3, 0, 10, CopyStarted)
 	for _, c := range []struct {

@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"tidemark/internal/explain"
+	"tidemark/internal/tier"
 	"tidemark/test/cluster"
+	"tidemark/test/faultproxy"
 	"tidemark/test/level"
 	"tidemark/test/wait"
 )
@@ -141,6 +143,39 @@ func TestPurgeOutlastsDeleteOnDisable(t *testing.T) {
 	r.run("topics", "alter", r.name, "--unset-config", "remote.log.delete.on.disable", "--yes")
 	switchRelease(r.c, cluster.Binary(t), func() { r.ok(os.Rename(dir+".unmounted", dir)) })
 	awaitEmptyStore(t, dir)
+}
+
+// The former leader misses the enabling, and then learns of its successor's uploads before its metadata catches up.
+func TestStaleLeaderDoesNotPurgeATopicThatIsTieredAgain(t *testing.T) {
+	level.Long(t)
+	dir := t.TempDir()
+	c := cluster.New(t, cluster.Options{Nodes: 4, Roles: oneController, Proxied: true,
+		Settings: append(directoryStoreSettings(dir), grayTimeouts...)})
+	stale, successor, controller := c.Node(1), c.Node(2), c.Node(4)
+	r := &remoteStoreTopic{t: t, c: c, name: "orders"}
+	cluster.CreateAssigned(t, c.Bootstrap(), r.name, 1, 2, 3)
+	r.enableTiering("local.retention.bytes=1")
+	r.produce(350)
+	r.awaitLocalStart(stale, 250)
+	(&remoteStoreTopic{t: t, c: c, name: tier.MetadataTopic}).elect(2, 3, 1)
+	r.run("tiered", "disable", r.name, "--copy-back", "--yes", "--wait")
+	awaitEmptyStore(t, dir)
+
+	stale.Expect(cluster.CutOff)
+	stale.Pause()
+	controller.Net.Controllers.Set(cluster.RaftClient(stale), faultproxy.Both, faultproxy.Faults{Drop: true})
+	successor.WaitPartition(r.name, 0, healed, func(p cluster.PartitionState) bool { return p.Leader == successor.ID })
+	cluster.Run(t, "", "config", "set", "--topic", r.name, "remote.storage.enable=true", "--bootstrap-server", successor.Addr())
+	r.awaitLocalStart(successor, 250)
+	stale.Continue()
+	wait.Until(t, remoteStorePatience, "the purge to be rejected", func() bool {
+		if len(storedObjects(dir, "*.log")) == 0 {
+			t.Fatal("the former leader has deleted its successor's segments")
+		}
+		return strings.Contains(stale.LogTail(1000), "has not confirmed")
+	})
+	stale.Kill()
+	r.consume(0)
 }
 
 func TestCopyBackChecksTheFreeSpace(t *testing.T) {

@@ -3,6 +3,7 @@ package remotelog
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -100,6 +101,11 @@ func (r *replica) expireSegments(t *term) error {
 			r.refreshExtent(t, s)
 			return r.rescueAll(t, s)
 		}
+		if errors.Is(err, errPurgeUnconfirmed) {
+			// Diagnosis would blame a failed task on the store. The survey has scheduled the next attempt.
+			r.m.warn(r.expire.action, r.expire.subject, Failure{Class: "controller", Message: err.Error()})
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -116,6 +122,11 @@ func (r *replica) deleteExpired(t *term) error {
 	if !ok {
 		return nil
 	}
+	ctx, cancel, err := r.confirmPurge(t, s)
+	if err != nil {
+		return err
+	}
+	defer cancel()
 	if err := r.shrinkExtent(t, s); err != nil {
 		r.m.count(r.id.Topic, func(c *Counters) { c.DeleteRequests++; c.DeleteErrors++ })
 		return err
@@ -128,13 +139,29 @@ func (r *replica) deleteExpired(t *term) error {
 		}
 		return unconfirmed != nil && len(covers) > 0
 	})
-	if err := r.m.write(t.ctx, s.shard, r.m.updates(r.id, tier.DeleteStarted, s.Begin...)...); err != nil {
+	if err := r.m.write(ctx, s.shard, r.m.updates(r.id, tier.DeleteStarted, s.Begin...)...); err != nil {
 		return err
 	}
 	if r.m.cfg.DeleteDelay > 0 || s.view.Keep.For > 0 {
 		s.Begin = nil // a later plan finishes them
 	}
 	return cmp.Or(r.m.deleteObjects(t.ctx, s.shard, r.id, s.Begin, s.Finish), unconfirmed)
+}
+
+var errPurgeUnconfirmed = errors.New("the controller has not confirmed that tiered storage is still disabled")
+
+// confirmPurge precedes each step of a purge, because this broker may have missed that the topic is tiered again.
+// The step must record DeleteStarted within the returned context, which ends less than purgeSettles after an enabling.
+func (r *replica) confirmPurge(t *term, s survey) (context.Context, context.CancelFunc, error) {
+	if s.view.Settings.Enabled {
+		return t.ctx, func() {}, nil
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, writeTimeout)
+	if err := r.m.cfg.Report(ctx, tier.Report{Purging: r.id.Topic}); err != nil {
+		cancel()
+		return nil, nil, fmt.Errorf("%w: %w", errPurgeUnconfirmed, err)
+	}
+	return ctx, cancel, nil
 }
 
 func (m *Manager) prepareDeletion(ctx context.Context, p tier.Partition) (release func(), err error) {

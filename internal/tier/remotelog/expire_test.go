@@ -1,10 +1,13 @@
 package remotelog
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"tidemark/internal/metadata"
+	"tidemark/internal/model"
 	"tidemark/internal/objstore"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/layout"
@@ -123,13 +126,45 @@ func TestReenablingDistrustsSegmentsThatMayBeDeleted(t *testing.T) {
 		w.tiered()
 		follower := newLog(false).add(3, 10)
 		follower.view.Settings.Enabled, follower.view.Settings.DeleteOnDisable = false, true
-		w.start(follower, func(c *Config) { c.Self = 2 })
+		b := w.start(follower, func(c *Config) { c.Self = 2 })
 		follower.edit(func() { follower.view.Settings.Enabled = true })
 		w.pass(writeTimeout)
-		w.want("the remote end", follower.Tier().RemoteEnd, 0)
+		w.want("the remote end", follower.Tier().RemoteEnd, model.NoOffset)
+		b.restart()
+		w.pass(writeTimeout)
+		w.want("the remote end after a restart", follower.Tier().RemoteEnd, model.NoOffset)
 		w.pass(purgeSettles)
 		w.want("the remote end", follower.Tier().RemoteEnd, 30)
 	})
+}
+
+func TestPurgeNeedsARecentConfirmation(t *testing.T) {
+	for name, respond := range map[string]func() error{
+		"no confirmation":     func() error { return errDown },
+		"a late confirmation": func() error { <-time.After(purgeSettles); return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			story(t, func(w *world) {
+				var healed atomic.Bool
+				log := newLog(true).add(3, 10)
+				w.start(log, func(c *Config) {
+					c.Report = func(_ context.Context, r tier.Report) error {
+						if r.Purging != orders.Topic || healed.Load() {
+							return nil
+						}
+						return respond()
+					}
+				})
+				w.wantStored(0, 10, 20)
+				log.edit(func() { log.view.Settings.Enabled, log.view.Settings.DeleteOnDisable = false, true })
+				w.pass(time.Hour)
+				w.wantStored(0, 10, 20)
+				healed.Store(true)
+				w.pass(time.Hour)
+				w.wantStored()
+			})
+		})
+	}
 }
 
 func (w *world) deleteTopic(witnesses ...*broker) {

@@ -18,6 +18,9 @@ func (m *Manager) recordsExtents() bool { return m.image.Load().StoreID() != "" 
 
 // refreshExtent reports no failure, because a lagging extent is still true, and uploads report the store's faults.
 func (r *replica) refreshExtent(t *term, s survey) {
+	if !s.view.Settings.Enabled { // only a confirmed purge removes the extent
+		return
+	}
 	if !r.m.recordsExtents() || s.MetadataCount == 0 || r.extent == (storedExtent{t, s.extent}) {
 		return
 	}

@@ -212,7 +212,7 @@ func (r *replica) lineage(v partition.TierView, f func(tier.Lineage)) (loaded bo
 	return r.shard().view(r.id, func(x *tier.Index) { f(x.Lineage(logOf(v)).Avoiding(avoid)) })
 }
 
-// purgeSettles is how long after tiering was last seen disabled its deletions can still reach the metadata topic.
+// purgeSettles is how long after tiering is enabled again the deletions of a purge can still reach the metadata topic.
 const purgeSettles = 3 * writeTimeout
 
 // trackChanges reports the remote end to the replica, and starts or stops the leader's tasks. It never waits for the store.
@@ -279,7 +279,8 @@ func (r *replica) remoteEnd(v partition.TierView) model.Offset {
 	if pending && !seen.tried && v.RemoteEnd == model.NoOffset { // after a restart, the end is unknown rather than low
 		end = model.NoOffset
 	}
-	end, wait := r.purge.RemoteEnd(end, segments, v.Settings.Enabled, time.Now())
+	end, wait := r.purge.RemoteEnd(tier.Replica{RemoteEnd: end, Segments: segments, HasRemoteRange: v.LocalStart > v.LogStart,
+		Enabled: v.Settings.Enabled, Disabling: v.Settings.Disabling, DeleteOnDisable: v.Settings.DeleteOnDisable}, time.Now())
 	if wait > 0 {
 		r.m.kickAfter(&r.track, min(wait, r.m.cfg.Interval))
 	}

@@ -214,6 +214,7 @@ func (w *world) start(log *fakeLog, changes ...func(*Config)) *broker {
 			ChunkCacheBytes: 32 << 20, PrefetchBytes: 8 << 20,
 			Limits: Limits{Copiers: 2, Expirers: 2, CopyRate: math.MaxInt64, FetchRate: math.MaxInt64, IndexCacheBytes: 1 << 20}},
 		Dial:        func(context.Context, model.BrokerID) (Peer, error) { return w, nil },
+		Report:      func(context.Context, tier.Report) error { return nil },
 		CreateTopic: func(context.Context) error { return errDown }, TrustedNow: time.Now, Log: slog.New(slog.DiscardHandler),
 		NewID: func() (id model.UUID) { binary.BigEndian.PutUint64(id[:], w.ids.Add(1)); return id }}
 	for _, change := range changes {
