@@ -47,6 +47,25 @@ func awaitOnlyRemote(t *testing.T, bootstrap, topic string, partitions ...int32)
 	})
 }
 
+// wantPurge disables tiering for a new topic on one broker. Its purge needs a response from whichever controller is active.
+func wantPurge(t *testing.T, bootstrap, store string, broker int) {
+	t.Helper()
+	set := func(configs ...string) {
+		cluster.Run(t, "", append([]string{"config", "set", "--topic", "purged", "--yes", "--bootstrap-server", bootstrap}, configs...)...)
+	}
+	stored := func() bool {
+		found, _ := filepath.Glob(filepath.Join(store, "purged-*", "0", "*.rsm-manifest"))
+		return len(found) > 0
+	}
+	cluster.CreateAssigned(t, bootstrap, "purged", broker)
+	set("remote.storage.enable=true", "local.retention.ms=2000", "segment.ms=4000", "min.insync.replicas=1")
+	cluster.Run(t, "record\n", "produce", "purged", "--bootstrap-server", bootstrap)
+	wait.Until(t, slow, "an upload", stored)
+	set("remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	wait.Until(t, slow, "the purge", func() bool { return !stored() })
+	cluster.Run(t, "", "topics", "delete", "purged", "--yes", "--bootstrap-server", bootstrap)
+}
+
 // Each implementation reads, and starts a replica from, the segments that the other one uploaded.
 func TestTieredClusterMigratesAndRollsBack(t *testing.T) {
 	level.Long(t)
@@ -79,8 +98,9 @@ func TestTieredClusterMigratesAndRollsBack(t *testing.T) {
 	m.run("Prepare", 1, 1, 2, 3)
 	m.run("Prepare", 2, 1)
 	m.run("Prepare", 3, 1, 2, 3)
-	m.switchNext()
+	first := m.switchNext()
 	phase("mixed")
+	wantPurge(t, all, store, first)
 	m.switchNext()
 	m.switchNext()
 	wait.For(t, slow, func() error {
