@@ -389,7 +389,7 @@ func (k *consumerClient) got(c *consumed) {
 		k.w.logf(&k.node, "at %d: %v", k.offset, c.err)
 	}
 	if errors.Is(c.err, partition.ErrOffsetOutOfRange) && c.logStart > k.offset {
-		if deleted := k.w.check.ledger(k.part).start; k.w.cfg.Tiered && c.logStart > deleted {
+		if deleted := k.w.check.ledger(k.part).start; k.w.cfg.Tiered && c.logStart > deleted && !k.w.check.deletedIDs[k.topic] {
 			k.w.fail("ConsumerSkipsNothing: %s: told to skip from %d to %d, deleted was only up to %d",
 				k.tp, k.offset, c.logStart, deleted)
 		}

@@ -4,10 +4,13 @@ import "testing"
 
 func TestCheckerAcceptsSlowReadersAndIntendedDeletions(t *testing.T) {
 	for name, seed := range map[string]uint64{
-		"a consumer has a long backlog":                     558345751412,
-		"a throttled follower has a long backlog":           1108101564912,
-		"an unclean leader's remote records have expired":   412316862493,
-		"a leader sees the purge before it sees its reason": 824633722924,
+		"a consumer has a long backlog":                       558345751412,
+		"a throttled follower has a long backlog":             1108101564912,
+		"an unclean leader's remote records have expired":     412316862493,
+		"a leader sees the purge before it sees its reason":   824633722924,
+		"a leader sees the sweep before the topic's deletion": 824633728092,
+		"both a consumer and the uploads have a backlog":      274877914129,
+		"an empty log starts inside a truncated batch":        9572,
 	} {
 		if err := NewWorld(seed, false).Run(); err != nil {
 			t.Errorf("%s, seed %d: %v", name, seed, err)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -139,6 +140,13 @@ func (b *broker) open(tp model.TopicPartition, id model.TopicID) *hosted {
 			Now: b.time, Files: b.files,
 		},
 	})
+	// A log that was truncated to a log start offset inside a batch is empty, but its files end below that offset.
+	if errors.Is(err, commitlog.ErrBelowLogStart) && b.lastEnds[part{tp, id}] == b.starts[tp] {
+		if b.trouble("replace with an empty replica", b.io.RemoveAll(dir)) { // as package logdir does
+			return nil
+		}
+		return b.open(tp, id)
+	}
 	if b.trouble("open", err) || b.trouble("open", p.Failure()) ||
 		b.trouble("partition.metadata", commitlog.WritePartitionMetadata(b.io, dir, id)) {
 		return nil

@@ -475,7 +475,7 @@ const restMax = 30 * second
 func (n *nemesis) rest() {
 	w := n.w
 	why := w.check.unrest()
-	draining := n.backlog.drains(w) && w.waitsForReader(why)
+	draining := n.backlog.drains(w) && w.waitsForReader(w.check.unrestBesidesUploads())
 	switch {
 	case why == "" && w.now > w.cfg.Heal+2*second:
 		w.done = true
