@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-func TestCheckerAcceptsSlowReadersAndIntendedDeletions(t *testing.T) {
+func TestCheckerAcceptsCorrectOutcomes(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"a consumer has a long backlog":                       558345751412,
 		"a throttled follower has a long backlog":             1108101564912,
@@ -11,6 +11,7 @@ func TestCheckerAcceptsSlowReadersAndIntendedDeletions(t *testing.T) {
 		"a leader sees the sweep before the topic's deletion": 824633728092,
 		"both a consumer and the uploads have a backlog":      274877914129,
 		"an empty log starts inside a truncated batch":        9572,
+		"an offline partition waits for a replaced disk":      13917,
 	} {
 		if err := NewWorld(seed, false).Run(); err != nil {
 			t.Errorf("%s, seed %d: %v", name, seed, err)

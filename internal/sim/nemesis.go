@@ -474,6 +474,9 @@ const restMax = 30 * second
 
 func (n *nemesis) rest() {
 	w := n.w
+	if w.now > max(w.cfg.Heal, n.lastFault)+restMax/2 {
+		w.giveUpReplacedDisks()
+	}
 	why := w.check.unrest()
 	draining := n.backlog.drains(w) && w.waitsForReader(w.check.unrestBesidesUploads())
 	switch {

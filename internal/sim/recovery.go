@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/record"
@@ -82,6 +83,26 @@ func (b *broker) shutdownEpoch() model.BrokerEpoch {
 		}
 	}
 	return b.epoch
+}
+
+// giveUpReplacedDisks is the operator's unclean election. A partition that goes offline before the controller
+// has recorded a replica's new directory waits for the old disk, which may hold the best log.
+func (w *World) giveUpReplacedDisks() {
+	for _, b := range w.brokers {
+		for _, h := range b.hosted {
+			_, p, ok := w.quorum.image().PartitionByID(h.key())
+			if !ok || p.Leader != model.NoBroker {
+				continue
+			}
+			i := slices.Index(p.Replicas, model.BrokerID(b.id))
+			if i < 0 || p.Dirs[i].IsReserved() || p.Dirs[i] == b.dir {
+				continue
+			}
+			w.logf(nil, "gives up the old disk of %s for %s", b.name, h.tp)
+			election := &controller.ElectLeaders{Type: controller.ElectUnclean, Partitions: []model.TopicPartition{h.tp}}
+			w.clients.ask("elect", election, func(any, error) {})
+		}
+	}
 }
 
 // abandon notes committed batches that a new leader lacks, and that every follower will

@@ -37,6 +37,9 @@ func TestRemovedSegments(t *testing.T) {
 			return epochs
 		}
 		settled := runFor(10 * second)
+		if w.cfg.Retention { // once a gap has expired, the preferred replica leads again
+			settled = runFor(20 * second)
+		}
 		if runFor(10*second) != settled || w.err != nil {
 			t.Errorf("seed %d: leadership keeps moving: %v", seed, w.err)
 		}

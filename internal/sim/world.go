@@ -123,8 +123,8 @@ func newWorld(seed uint64, keepLog bool, adjust func(*Swarm)) *World {
 	return w
 }
 
-// maxSteps bounds a run that makes no progress in virtual time.
-const maxSteps = 2_000_000
+// maxSteps bounds a run that makes no progress in virtual time. In a long outage, the producers' retries alone take millions.
+const maxSteps = 5_000_000
 
 // Run runs until everything has come to rest after the faults, and returns the
 // first violation.
