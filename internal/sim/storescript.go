@@ -102,8 +102,9 @@ func (b *broker) applyEnabling(h *hosted) {
 
 func (r *remoteLog) trustedEnd(end model.Offset, p *partition.Partition) model.Offset {
 	w, settings := r.b.w, p.Settings().Tier
+	deletes := settings.DeleteOnDisable || w.store.enabledAt > 0 // the enabling leaves that config set
 	end, wait := r.purge.RemoteEnd(tier.Replica{RemoteEnd: end, Segments: r.index.Len(), HasRemoteRange: p.Log().HasRemoteRange(),
-		Enabled: settings.Enabled, Disabling: settings.Disabling, DeleteOnDisable: w.store.enabledAt > 0}, epoch0.Add(dur(w.now)))
+		Enabled: settings.Enabled, Disabling: settings.Disabling, DeleteOnDisable: deletes}, epoch0.Add(dur(w.now)))
 	r.changed = r.changed || wait > 0
 	return end
 }

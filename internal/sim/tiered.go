@@ -145,6 +145,9 @@ func (b *broker) expire(h *hosted) {
 	if b.restoreFromManifests(h, hole) {
 		return
 	}
+	if l.Purge && !w.tieringDisabled() { // the controller rejects tier.Report.Purging
+		return
+	}
 	if len(plan.Begin) > 0 && !l.Purge {
 		w.check.expiryWaitsForISR(h, plan.Begin[0])
 	}

@@ -54,8 +54,13 @@ func TestTieredPhases(t *testing.T) {
 	}
 }
 
-func TestReplicaThatMissedTheDisablingKeepsItsRecords(t *testing.T) {
-	if err := NewWorld(274877910163, false).Run(); err != nil {
-		t.Fatal(err)
+func TestEnablingTieringAgainLosesNothing(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a replica has missed the disabling":      274877910163,
+		"a former leader has missed the enabling": 274877924731,
+	} {
+		if err := NewWorld(seed, false).Run(); err != nil {
+			t.Errorf("%s, seed %d: %v", name, seed, err)
+		}
 	}
 }
