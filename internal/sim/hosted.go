@@ -142,7 +142,9 @@ func (b *broker) open(tp model.TopicPartition, id model.TopicID) *hosted {
 	})
 	// A log that was truncated to a log start offset inside a batch is empty, but its files end below that offset.
 	if errors.Is(err, commitlog.ErrBelowLogStart) && b.lastEnds[part{tp, id}] == b.starts[tp] {
-		if b.trouble("replace with an empty replica", b.io.RemoveAll(dir)) { // as package logdir does
+		// Package logdir replaces it with an empty replica, and keeps its checkpoints.
+		if b.trouble("remove a stray", b.io.RemoveAll(dir)) || b.trouble("make directory", b.io.MkdirAll(dir)) ||
+			b.trouble("partition.metadata", commitlog.WritePartitionMetadata(b.io, dir, id)) || b.trouble("sync", b.io.SyncDir(logDir)) {
 			return nil
 		}
 		return b.open(tp, id)

@@ -86,12 +86,12 @@ func (b *broker) shutdownEpoch() model.BrokerEpoch {
 }
 
 // giveUpReplacedDisks is the operator's unclean election. A partition that goes offline before the controller
-// has recorded a replica's new directory waits for the old disk, which may hold the best log.
+// has recorded a last eligible replica's new directory waits for the old disk, which may hold the best log.
 func (w *World) giveUpReplacedDisks() {
 	for _, b := range w.brokers {
 		for _, h := range b.hosted {
 			_, p, ok := w.quorum.image().PartitionByID(h.key())
-			if !ok || p.Leader != model.NoBroker {
+			if !ok || p.Leader != model.NoBroker || !recovery.LastEligible(p, model.BrokerID(b.id)) {
 				continue
 			}
 			i := slices.Index(p.Replicas, model.BrokerID(b.id))
