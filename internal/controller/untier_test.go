@@ -108,7 +108,9 @@ func TestDisablingWaitsForEveryReplica(t *testing.T) {
 		t.Fatal("the topic stays tiered although every replica has its records")
 	}
 
-	mayPurge := func() bool { return !s.decide(&TierReport{1, s.epoch(1), tier.Report{Purging: "t"}}).(*Result).Failed() }
+	mayPurge := func() bool {
+		return !s.decide(&TierReport{1, s.epoch(1), tier.Report{Purging: "t"}}).(*Result).Failed()
+	}
 	if before := s.img.Offset; !mayPurge() || s.img.Offset == before {
 		t.Fatal("the purge of an untiered topic was rejected, or confirmed without a commit")
 	}
