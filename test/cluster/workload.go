@@ -370,15 +370,12 @@ func (w *Workload) readAll(ctx context.Context) []map[int64]string {
 	w.T.Helper()
 	adm := kadm.NewClient(w.producer)
 	var ends kadm.ListedOffsets
-	wait.For(w.T, 30*time.Second, func() (err error) { // the client's cached metadata can name a broker that has just stopped
+	wait.For(w.T, 30*time.Second, func() (err error) { // the client's cached metadata can name a former leader
 		ends, err = adm.ListEndOffsets(ctx, w.Topic)
-		return err
+		return errors.Join(err, ends.Error())
 	})
 	parts, left := map[int32]kgo.Offset{}, map[int32]int64{}
 	ends.Each(func(o kadm.ListedOffset) {
-		if o.Err != nil {
-			w.T.Fatalf("end of %s-%d: %v", o.Topic, o.Partition, o.Err)
-		}
 		parts[o.Partition] = kgo.NewOffset().AtStart()
 		if o.Offset > 0 {
 			left[o.Partition] = o.Offset

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -257,10 +259,11 @@ func (m *member) await(ends [3]int64) {
 // leave consumes the remaining records and commits the offsets.
 func (m *member) leave() {
 	m.t.Helper()
-	offsets, err := kadm.NewClient(m.cl).ListEndOffsets(m.t.Context(), m.topic)
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	var offsets kadm.ListedOffsets
+	wait.For(m.t, time.Minute, func() (err error) {
+		offsets, err = kadm.NewClient(m.cl).ListEndOffsets(m.t.Context(), m.topic)
+		return errors.Join(err, offsets.Error())
+	})
 	var ends [3]int64
 	offsets.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
 	m.await(ends)
