@@ -82,7 +82,7 @@ func TestHosts(t *testing.T) {
 // FuzzHosts checks that an ACL's host matches the same addresses as an independent parser finds.
 func FuzzHosts(f *testing.F) {
 	for _, text := range []string{"*", "10.0.0.5/24", "::/0", "::ffff:10.0.0.1", "fe80::1%eth0", "10.0.0.0/-1", "010.0.0.1",
-		"/", "a/8", "::ffff:0:0/96"} {
+		"/", "a/8", "::ffff:0:0/96", "10.0.0.1%", "10.0.0.1%eth0", "::ffff:10.0.0.1%", "::ffff:10.0.0.1%a", "::ffff:10.0.0.1%a/8"} {
 		f.Add(text, []byte{10, 0, 0, 1})
 	}
 	f.Fuzz(func(t *testing.T, text string, from []byte) {
@@ -94,7 +94,10 @@ func FuzzHosts(f *testing.F) {
 		got := hostsOf(text).has(addr)
 		ip := net.IP(addr.AsSlice())
 		_, network, err := net.ParseCIDR(text)
-		plain, _, _ := strings.Cut(text, "%")
+		plain, zone, _ := strings.Cut(text, "%")
+		if zone == "" || !strings.Contains(plain, ":") || strings.Contains(zone, "/") {
+			plain = text // only an IPv6 address has a zone
+		}
 		switch same := ip.Equal(net.ParseIP(plain)); {
 		case text == Wildcard || strings.Contains(text, "/") && err == nil && network.Contains(ip):
 		case got != same:
