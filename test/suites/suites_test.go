@@ -202,7 +202,7 @@ func TestPassAtAnotherCommitDoesNotCount(t *testing.T) {
 func TestInterruptEndsAllSuites(t *testing.T) {
 	tr := &tree{root: t.TempDir()}
 	ctx, interrupt := context.WithCancel(t.Context())
-	withNode := shell("b", "setsid sh -c 'echo $$ >node; exec sleep 600' & wait")
+	withNode := shell("b", "bash -c 'set -m; sleep 600 & echo $! >node; wait' & wait") // -m gives the node its own process group
 	done := make(chan error, 1)
 	go func() {
 		_, err := runSuites(ctx, tr, long, shell("a", ":"), withNode, shell("c", ":"))
