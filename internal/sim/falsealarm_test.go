@@ -12,6 +12,7 @@ func TestCheckerAcceptsCorrectOutcomes(t *testing.T) {
 		"both a consumer and the uploads have a backlog":      274877914129,
 		"an empty log starts inside a truncated batch":        9572,
 		"an offline partition waits for a replaced disk":      13917,
+		"a diverged log differs only in deleted records":      412316862737,
 	} {
 		if err := NewWorld(seed, false).Run(); err != nil {
 			t.Errorf("%s, seed %d: %v", name, seed, err)

@@ -60,7 +60,7 @@ func (l *ledger) uncleanUpTo(epoch model.LeaderEpoch) bool {
 // survives lets a new leader's log be the truth, if it may: whatever else was
 // committed is lost. It returns whether the ledger follows this leader from now on.
 func (c *checker) survives(h *hosted, l *ledger, epoch model.LeaderEpoch) bool {
-	if !c.w.lossAllowed() || l.forked && epoch < l.fork || l.newer(epoch) {
+	if !c.w.lossAllowed() && !c.electedOverEmptyLog(h, l) || l.forked && epoch < l.fork || l.newer(epoch) {
 		return false
 	}
 	cut := min(h.p.Log().End(), l.hw)

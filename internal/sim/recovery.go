@@ -105,6 +105,13 @@ func (w *World) giveUpReplacedDisks() {
 	}
 }
 
+// electedOverEmptyLog recognizes a documented limit of the best-log election. A log whose records are all deleted
+// has no last epoch, so a longer log wins even if it has diverged. The logs then differ only in deleted records.
+func (c *checker) electedOverEmptyLog(h *hosted, l *ledger) bool {
+	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
+	return ok && p.Recovery == metadata.Recovering && l.start >= l.hw && h.p.LogEnd() >= l.hw
+}
+
 // abandon notes committed batches that a new leader lacks, and that every follower will
 // therefore truncate.
 func (c *checker) abandon(l *ledger, batches []committed) {

@@ -3,11 +3,13 @@ package histories
 import (
 	"bytes"
 	"context"
+	"errors"
 	"path"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -209,6 +211,32 @@ func TestDivergedLogHasTheHighestEpoch(t *testing.T) {
 		s := newScript(t)
 		s.create(2, s.a, s.b)
 		s.wantNoLoss(s.divergeAndCrash)
+	})
+}
+
+// A documented limit: broker b has deleted all its records, so nothing shows that a's longer log has diverged.
+func TestDivergedLogWinsOverAnEmptyLog(t *testing.T) {
+	level.Long(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t)
+		s.create(1, s.a, s.b)
+		s.write(kgo.AllISRAcks(), "first")
+		s.settle()
+		fetches := s.hold(s.b, isReplicaFetch)
+		s.write(kgo.LeaderAck(), "diverged", "uncommitted")
+		s.a.Kill()
+		fetches.Release()
+		s.awaitISR(s.b)
+		s.write(kgo.AllISRAcks(), "committed")
+		deleted, err := s.admin.DeleteRecords(t.Context(), kadm.Offsets{scriptTopic: {0: {Topic: scriptTopic, At: 2}}})
+		s.Must(errors.Join(err, deleted.Error()))
+		s.Pass(2 * time.Minute) // the log start offset is checkpointed
+		s.b.Kill()
+		s.awaitISR()
+		s.Start()
+		s.awaitISR(s.a, s.b)
+		s.write(kgo.AllISRAcks(), "last")
+		s.wantRecords("first", "diverged", "uncommitted", "last")
 	})
 }
 
