@@ -99,7 +99,12 @@ func FuzzHosts(f *testing.F) {
 			plain = text // only an IPv6 address has a zone
 		}
 		switch same := ip.Equal(net.ParseIP(plain)); {
-		case text == Wildcard || strings.Contains(text, "/") && err == nil && network.Contains(ip):
+		case text == Wildcard || err == nil && network.Contains(ip):
+			// Only net accepts an IPv4-mapped network, or a prefix length with a leading zero.
+			lenient := err == nil && (strings.Contains(text, ":") && network.IP.To4() != nil || strings.Contains(text, "/0"))
+			if !got && !lenient {
+				t.Errorf("%q does not cover %s", text, addr)
+			}
 		case got != same:
 			t.Errorf("%q covers %s: %v", text, addr, got)
 		}
