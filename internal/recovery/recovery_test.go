@@ -39,6 +39,7 @@ func TestBest(t *testing.T) {
 		{"compaction hides the start of an epoch", ids{1}, []Log{logOf(110, 0, 0, 2, 100), compacted}, 2},
 		{"emptied by retention, beside a stale replica", ids{2}, []Log{logOf(10, 0, 0), logOf(1000)}, 2},
 		{"emptied by retention, beside a log that may have later commits", ids{1}, []Log{logOf(10), logOf(19, 0, 0)}, 2},
+		{"emptied by retention, beside two branches", ids{1}, []Log{logOf(10), logOf(19, 1, 0, 2, 5), logOf(15, 1, 0)}, 2},
 		{"emptied by a power loss", ids{1}, []Log{logOf(0), logOf(10, 0, 0)}, 2},
 		{"corruption breaks a tie", ids{1}, []Log{corrupt, logOf(120, 0, 0)}, 2},
 	} {

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/record"
+	"tidemark/internal/recovery"
 	"tidemark/internal/replica"
 )
 
@@ -46,6 +47,7 @@ type ledger struct {
 	where   map[producerSeq]model.Offset
 	last    map[model.ProducerID]model.Offset // where its last batch is
 	acked   int
+	anchor  recovery.Report // see noteAnchor
 
 	leaderships map[model.LeaderEpoch]*leadership
 }

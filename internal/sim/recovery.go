@@ -70,6 +70,9 @@ func (b *broker) logReports() (reports []recovery.Report) {
 		if _, p, ok := b.img.PartitionByID(h.key()); ok && p.Leader == model.NoBroker && b.disk.failed == nil {
 			r := recovery.Report{Partition: h.key(), LeaderEpoch: p.LeaderEpoch, Dir: b.dir, Log: h.p.LogSummary()}
 			reports = append(reports, h.recovery.Report(r, h.missing))
+			if recovery.LastEligible(p, model.BrokerID(b.id)) {
+				b.w.check.ledger(h.part).noteAnchor(r)
+			}
 		}
 	}
 	return reports
@@ -105,11 +108,19 @@ func (w *World) giveUpReplacedDisks() {
 	}
 }
 
-// electedOverEmptyLog recognizes a documented limit of the best-log election. A log whose records are all deleted
-// has no last epoch, so a longer log wins even if it has diverged. The logs then differ only in deleted records.
+// noteAnchor keeps the longest log that a last eligible replica has reported in the latest outage.
+func (l *ledger) noteAnchor(r recovery.Report) {
+	if r.LeaderEpoch > l.anchor.LeaderEpoch || r.LeaderEpoch == l.anchor.LeaderEpoch && r.End > l.anchor.End {
+		l.anchor = r
+	}
+}
+
+// electedOverEmptyLog recognizes a documented limit of the best-log election: an anchor whose records are all
+// deleted has no last epoch, so a longer log wins even if it has diverged. No retained record may be missing.
 func (c *checker) electedOverEmptyLog(h *hosted, l *ledger) bool {
 	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
-	return ok && p.Recovery == metadata.Recovering && l.start >= l.hw && h.p.LogEnd() >= l.hw
+	allDeleted := l.anchor.LastEpoch == model.NoLeaderEpoch && l.anchor.End >= l.hw
+	return ok && p.Recovery == metadata.Recovering && allDeleted && h.p.LogEnd() > l.anchor.End
 }
 
 // abandon notes committed batches that a new leader lacks, and that every follower will

@@ -214,7 +214,7 @@ func TestDivergedLogHasTheHighestEpoch(t *testing.T) {
 	})
 }
 
-// A documented limit: broker b has deleted all its records, so nothing shows that a's longer log has diverged.
+// A documented limit: broker b has deleted all its records, so the reports do not show that a's log has diverged.
 func TestDivergedLogWinsOverAnEmptyLog(t *testing.T) {
 	level.Long(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
