@@ -91,9 +91,9 @@ type PartitionStatus struct {
 	tier.Partition
 	Leader, Enabled, CopyDisabled bool
 	CopyDelayed                   bool // uploads lag by design
-	Loaded                        bool // the metadata is; otherwise RemoteEnd is NoOffset
 
-	LogStart, LocalStart, RemoteEnd, LogEnd model.Offset // RemoteEnd is 0 before the first upload
+	// RemoteEnd is 0 before the first upload, and NoOffset while the metadata is loading or a purge may be pending.
+	LogStart, LocalStart, RemoteEnd, LogEnd model.Offset
 
 	LocalBytes  int64
 	LagSegments int   // closed segments that are not uploaded
@@ -223,7 +223,7 @@ const readFailureLifetime = 5 * time.Minute
 func (r *replica) status() (s PartitionStatus, tiered bool) {
 	v, local := r.p.Tier(), r.p.LocalSegments()
 	s = PartitionStatus{Partition: r.id, Leader: v.Leads, Enabled: v.Settings.Enabled, CopyDisabled: v.Settings.CopyDisabled,
-		Loaded: v.RemoteEnd != model.NoOffset, LogStart: v.LogStart, LocalStart: v.LocalStart, RemoteEnd: v.RemoteEnd, LogEnd: v.LogEnd,
+		LogStart: v.LogStart, LocalStart: v.LocalStart, RemoteEnd: v.RemoteEnd, LogEnd: v.LogEnd,
 		LocalBytes: tier.BytesAfter(local, model.NoOffset)}
 	s.UntieredBytes, s.RetentionBytes = tier.BytesAfter(local, v.RemoteEnd), v.Settings.RetentionBytes
 	s.LocalRetentionBytes = v.Settings.LocalBytes
