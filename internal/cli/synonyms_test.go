@@ -25,6 +25,8 @@ func TestSiblingsAcceptTheSameForms(t *testing.T) {
 		{"topics show guessed", 0, "guessed"},
 		{"quorum describe", 0, "active controller"},
 		{"acls create", 2, "requires --operation"},
+		{"config describe --topic guessed retention.ms", 0, "604800000"},
+		{"quotas add --help", 0, "Set quotas"},
 		{"consume --topic guessed --from-beginning --exit", 0, "record"},
 		{"durability --topic guessed", 0, "START-CAUSE"},
 		{"partitions guessed", 0, "guessed"},
@@ -38,6 +40,9 @@ func TestSiblingsAcceptTheSameForms(t *testing.T) {
 		{"topics delete --topic guessed", 0, "Deleted"},
 	} {
 		n.expect(t, c.line, c.code, c.want)
+	}
+	if _, out, _ := run("storage", "status", "--help"); !strings.Contains(out, "tidemark storage info") {
+		t.Errorf("storage status is not storage info: %s", out)
 	}
 	for wait, want := range map[string]int{"30s": 0, "30": 0, "soon": 2} {
 		if code, _, errs := run("health", "--http", n.http, "--wait", wait); code != want || strings.Contains(errs, "strconv") {

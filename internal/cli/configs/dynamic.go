@@ -59,7 +59,7 @@ func (f *scopeFlags) resource(c *cobra.Command) (r ops.ConfigResource, explicit 
 
 func newGet(env command.Env) *cobra.Command {
 	var f scopeFlags
-	c := &cobra.Command{Use: "get [KEY...]", Short: "Show configs with their source",
+	c := &cobra.Command{Use: "get [KEY...]", Aliases: []string{"describe", "status", "show"}, Short: "Show configs with their source",
 		Long: `Show the effective configs of the cluster (the default), a broker, a topic or a
 group, with the source of each value. Without keys or --all, only the dynamic
 overrides of that resource are shown. For the cluster, a config without a

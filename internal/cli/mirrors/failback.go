@@ -21,7 +21,8 @@ import (
 
 const failbackHelp = `Make the former source follow the cluster that was promoted in its place. Run it
 against the former source, with the promoted cluster as --source. Both must run
-Tidemark, and the promoted cluster must still have its mirror.
+Tidemark, and the promoted cluster must still have its mirror. NAME names the
+mirror that the command creates or reuses here.
 
 The topics become read-only here. Records that were never copied are listed
 first, and then moved to lost-found. If producers have written here since the
@@ -33,7 +34,7 @@ func newFailback(env command.Env) *cobra.Command {
 	t, f := &target{env: env}, &settingFlags{}
 	var unsaved, followRetention bool
 	c := t.command(&cobra.Command{Use: "failback NAME --source HOST:PORT", Short: "Make the former source follow the promoted cluster",
-		Long: failbackHelp, Example: "  tidemark mirrors failback back --source west:9092 --dry-run"}, func(ctx context.Context) error {
+		Long: failbackHelp, Example: "  tidemark mirrors failback dr --source west:9092 --dry-run"}, func(ctx context.Context) error {
 		s, err := f.apply(mirror.Settings{Topics: []string{".*"}}) // the plan replaces the patterns
 		if err != nil {
 			return err
@@ -84,7 +85,8 @@ func newFailback(env command.Env) *cobra.Command {
 	})
 	f.addSource(c)
 	f.addRetention(c)
-	c.Flags().BoolVar(&followRetention, "follow-retention", false, "delete old records here if the source keeps less")
+	c.Flags().BoolVar(&followRetention, "follow-retention", false,
+		"adopt the promoted cluster's retention, even if that deletes older records here")
 	c.MarkFlagsMutuallyExclusive("keep-records", "follow-retention")
 	_ = c.MarkFlagRequired("source")
 	t.addTopicFlag(c)

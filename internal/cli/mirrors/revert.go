@@ -27,8 +27,9 @@ transactional IDs and the cluster are removed, unless the source has them.
 Administrators and brokers keep theirs on the cluster. A compacted partition
 that was written to since the failover is copied again from its start.
 
-With --source-lost and no source, the drill's ACLs stay and nothing is copied,
-so compacted partitions can lack the keys that the drill overwrote or deleted.
+With --source-lost, if the source is unreachable, the drill's ACLs stay and
+nothing is copied. Compacted partitions can then lack the keys that the drill
+overwrote or deleted.
 
 If the command is interrupted, run it again.`
 
@@ -43,7 +44,7 @@ func newRevert(env command.Env) *cobra.Command {
 	t.addTopicFlag(c)
 	c.Flags().BoolVar(&options.KeepACLs, "keep-acls", false, "keep the ACLs that were created here since the failover")
 	c.Flags().BoolVar(&options.Unsaved, "discard-unsaved", false,
-		"also discard records that lost-found cannot keep, and with --keep-records those that a rebuild deletes")
+		"also discard records that lost-found cannot keep, and, if the mirror has --keep-records, those deleted by copying again")
 	c.Flags().BoolVar(&options.SourceLost, "source-lost", false, "end a drill without the source, before a real failover")
 	t.change.Add(c)
 	t.wait.Add(c, "the topics have caught up")

@@ -123,7 +123,8 @@ const quotaNames = "producer_byte_rate, consumer_byte_rate, request_percentage, 
 
 func newQuotasSet(env command.Env) *cobra.Command {
 	var f entityFlags
-	c := &cobra.Command{Use: "set QUOTA=LIMIT...", Short: "Set quotas for a user, client ID or IP address",
+	c := &cobra.Command{Use: "set QUOTA=LIMIT...", Aliases: []string{"add", "create"},
+		Short: "Set quotas for a user, client ID or IP address",
 		Long: `Set quotas for a user, client ID or IP address. Limits apply per second and per
 broker:
   producer_byte_rate        bytes produced

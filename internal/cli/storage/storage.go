@@ -74,7 +74,8 @@ func newFormat(env command.Env) *cobra.Command {
 func newStorageInfo(env command.Env) *cobra.Command {
 	var file, format string
 	var settings flags.ServerConfig
-	c := &cobra.Command{Use: "info", Short: "Show the status of this node's log directories",
+	c := &cobra.Command{Use: "info", Aliases: []string{"describe", "status", "show"},
+		Short:   "Show the status of this node's log directories",
 		Example: "  tidemark storage info --config server.properties",
 		Args:    flags.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

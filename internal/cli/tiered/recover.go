@@ -56,7 +56,8 @@ func newRecover(env command.Env) *cobra.Command {
 	c.Flags().Int16Var(&r.ReplicationFactor, "replication-factor", 0, "replicas per partition (default: 3, or the broker count)")
 	c.Flags().StringArrayVar(&configs, "config", nil, "topic config as `KEY=VALUE`; repeatable")
 	c.Flags().BoolVar(&r.AllowLoss, "allow-loss", false, "skip unreadable segments and stopped replicas, and start after the last gap")
-	c.Flags().BoolVar(&rewind, "rewind-groups", false, "start groups at their first retained record, to write lost records again")
+	c.Flags().BoolVar(&rewind, "rewind-groups", false,
+		"start groups at their first retained record, so that their applications produce the lost records again")
 	c.Flags().StringArrayVar(&groups, "group", nil, "group to rewind; repeatable (default: all)")
 	flags.NonEmpty(c, "group")
 	c.Flags().Var(&patience, "step-timeout", "how long each step waits for the brokers")
