@@ -101,8 +101,9 @@ func FuzzHosts(f *testing.F) {
 		switch same := ip.Equal(net.ParseIP(plain)); {
 		case text == Wildcard || err == nil && network.Contains(ip):
 			// Only net accepts an IPv4-mapped network, or a prefix length with a leading zero.
-			lenient := err == nil && (strings.Contains(text, ":") && network.IP.To4() != nil || strings.Contains(text, "/0"))
-			if !got && !lenient {
+			mapped := err == nil && strings.Contains(text, ":") && network.IP.To4() != nil
+			padded := strings.Contains(text, "/0") && !strings.HasSuffix(text, "/0")
+			if !got && !mapped && !padded {
 				t.Errorf("%q does not cover %s", text, addr)
 			}
 		case got != same:
