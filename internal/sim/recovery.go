@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 
 	"tidemark/internal/controller"
@@ -109,18 +110,20 @@ func (w *World) giveUpReplacedDisks() {
 }
 
 // noteAnchor keeps the longest log that a last eligible replica has reported in the latest outage.
+// The controller may choose either of two equally long logs, so an empty one wins a tie.
 func (l *ledger) noteAnchor(r recovery.Report) {
-	if r.LeaderEpoch > l.anchor.LeaderEpoch || r.LeaderEpoch == l.anchor.LeaderEpoch && r.End > l.anchor.End {
+	newer, longer := cmp.Compare(r.LeaderEpoch, l.anchor.LeaderEpoch), cmp.Compare(r.End, l.anchor.End)
+	if order := cmp.Or(newer, longer); order > 0 || order == 0 && r.LastEpoch == model.NoLeaderEpoch {
 		l.anchor = r
 	}
 }
 
 // electedOverEmptyLog recognizes a documented limit of the best-log election: an anchor whose records are all
-// deleted has no last epoch, so a longer log wins even if it has diverged. No retained record may be missing.
+// deleted has no last epoch, so a log that reaches its end wins even if it has diverged.
 func (c *checker) electedOverEmptyLog(h *hosted, l *ledger) bool {
 	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
-	allDeleted := l.anchor.LastEpoch == model.NoLeaderEpoch && l.anchor.End >= l.hw
-	return ok && p.Recovery == metadata.Recovering && allDeleted && h.p.LogEnd() > l.anchor.End
+	allDeleted := l.anchor.LastEpoch == model.NoLeaderEpoch && l.anchor.End >= l.hw && l.start >= l.hw
+	return ok && p.Recovery == metadata.Recovering && allDeleted && h.p.LogEnd() >= l.anchor.End
 }
 
 // abandon notes committed batches that a new leader lacks, and that every follower will
