@@ -86,7 +86,7 @@ func newFailback(env command.Env) *cobra.Command {
 	f.addSource(c)
 	f.addRetention(c)
 	c.Flags().BoolVar(&followRetention, "follow-retention", false,
-		"adopt the promoted cluster's retention, even if that deletes older records here")
+		"adopt the promoted cluster's retention, even if that deletes older records here, unless the mirror has --keep-records")
 	c.MarkFlagsMutuallyExclusive("keep-records", "follow-retention")
 	_ = c.MarkFlagRequired("source")
 	t.addTopicFlag(c)

@@ -92,7 +92,7 @@ type PartitionStatus struct {
 	Leader, Enabled, CopyDisabled bool
 	CopyDelayed                   bool // uploads lag by design
 
-	// RemoteEnd is 0 before the first upload, and NoOffset while the metadata is loading or a purge may be pending.
+	// RemoteEnd is 0 before the first upload, and NoOffset while it is unknown.
 	LogStart, LocalStart, RemoteEnd, LogEnd model.Offset
 
 	LocalBytes  int64
