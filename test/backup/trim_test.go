@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/test/cluster"
+	"tidemark/test/level"
 	"tidemark/test/s3server"
 )
 
 // Release 0.5 writes the backups, and uses the location again after this release has trimmed one.
 func TestTrimmedBackupAndRelease05(t *testing.T) {
+	level.Long(t)
 	s, _ := startSite(t)
 	previous, dir := cluster.BuildRelease(t, cluster.FifthRelease), t.TempDir()
 	s.create("live", "deleted", "emptied")
@@ -60,6 +62,7 @@ func TestTrimmedBackupAndRelease05(t *testing.T) {
 }
 
 func TestPruneKeepsOnlyTheEmptiedPartition(t *testing.T) {
+	level.Long(t)
 	s, _ := startSite(t)
 	previous, dir := cluster.BuildRelease(t, cluster.FifthRelease), t.TempDir()
 	cluster.CreateTopic(t, s.addr, "orders", partitions, 1, nil)

@@ -19,11 +19,12 @@ const (
 	ThirdRelease  = "c9e85011"
 	FourthRelease = "bb85bf92"
 	FifthRelease  = "def1c0cd"
-	LatestRelease = FifthRelease
+	SixthRelease  = "f422b472"
+	LatestRelease = SixthRelease
 )
 
 // Releases lists every release that users may upgrade from, oldest first.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease}
 
 // OlderIfLong returns an older release at the long level, and otherwise the latest.
 // The integration level builds only the latest, because each build takes minutes.

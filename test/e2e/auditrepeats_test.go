@@ -15,7 +15,7 @@ import (
 
 // Node 2 runs release 0.5 and receives folded records. Then 0.5 opens the files that node 1 has compacted.
 func TestFoldedAuditRecordsAndRelease05(t *testing.T) {
-	level.Integration(t)
+	level.Long(t)
 	previous := cluster.BuildRelease(t, cluster.FifthRelease)
 	c := cluster.New(t, cluster.Options{Nodes: 2, Program: previous,
 		Roles: func(id int) string { return map[int]string{1: "broker,controller", 2: "broker"}[id] }})

@@ -9,9 +9,9 @@ import (
 )
 
 // Node 1 is the only controller, and node 2 runs the other release. It repairs itself from node 1, and then is its source.
-func TestRepairBesideFifthRelease(t *testing.T) {
+func TestRepairBesideAnEarlierRelease(t *testing.T) {
 	level.Integration(t)
-	old, current := cluster.BuildRelease(t, cluster.FifthRelease), cluster.Binary(t)
+	old, current := cluster.BuildRelease(t, cluster.OlderIfLong(cluster.FifthRelease)), cluster.Binary(t)
 	for name, programs := range map[string][]string{"old controller": {old, current}, "old broker": {current, old}} {
 		t.Run(name, func(t *testing.T) {
 			c := cluster.New(t, cluster.Options{Nodes: 2, Program: old,

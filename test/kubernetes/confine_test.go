@@ -35,7 +35,7 @@ var kernelDenial = regexp.MustCompile(`(?i)mount: .*permission denied|not permit
 type earlier struct{ commit, chart, tag string }
 
 var (
-	release05 = earlier{cluster.FifthRelease, "released-chart", "custom"}
+	release06 = earlier{cluster.SixthRelease, "released-chart", "custom"}
 	release04 = earlier{cluster.FourthRelease, "released-chart", "custom"}
 	release03 = earlier{cluster.ThirdRelease, "chart-0.3", "v0.3"}
 )

@@ -35,7 +35,7 @@ func (r *release) createSecrets() []kgo.Opt {
 	return []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(user.AsSha512Mechanism())}
 }
 
-func TestUpgradeFromTheReleasedChart(t *testing.T) { upgradeFrom(t, release05) }
+func TestUpgradeFromTheReleasedChart(t *testing.T) { upgradeFrom(t, release06) }
 
 func TestUpgradeFromAnOlderChart(t *testing.T) { upgradeFrom(t, release04) }
 

@@ -51,7 +51,7 @@ func wantValues(t *testing.T, c *cluster.Cluster, topic string, want []string) {
 
 // Release 0.5 takes the gaps of a formerly compacted topic for corruption. Its followers truncate, and cannot refetch.
 func TestUpgradeEndsTheRepairOfIntactReplicas(t *testing.T) {
-	level.Integration(t)
+	level.Long(t)
 	c := cluster.New(t, cluster.Options{Nodes: 3, Roles: firstIsController, Program: cluster.BuildRelease(t, cluster.FifthRelease),
 		Settings: []string{"tidemark.scrub.bytes.per.second=0", "replica.high.watermark.checkpoint.interval.ms=3600000"}})
 	c.Expect(cluster.RecordLoss) // a truncated replica restarts below its high watermark

@@ -81,7 +81,7 @@ func (w *world) rollTo(program string) {
 
 // downgradeAndBack uses the previous release. The procedure "downgrade" uses 0.4, whose differences several mistakes need.
 func (w *world) downgradeAndBack() {
-	w.rollTo(cluster.BuildRelease(w, cluster.FifthRelease))
+	w.rollTo(cluster.BuildRelease(w, cluster.LatestRelease))
 	w.rollTo(cluster.Binary(w))
 }
 

@@ -59,7 +59,7 @@ func (tr *trial) run(t *testing.T) {
 	t.Log(tr.sequence)
 	if strings.Contains(tr.String(), "downgrade") {
 		cluster.BuildRelease(t, cluster.FourthRelease) // skips in a shallow clone
-		cluster.BuildRelease(t, cluster.FifthRelease)
+		cluster.BuildRelease(t, cluster.LatestRelease)
 	}
 	for _, step := range tr.steps {
 		if step.mistake == lostRoute || step.mistake == archiveClass {
