@@ -121,4 +121,42 @@
 // A revert is the only truncation after which the log continues in a lower epoch. Its permit stays until all replicas are in
 // the ISR, so a replica that is elected with the drill's records discards them too. It also outlasts a failover: the leader
 // then resets its log before the takeover.
+//
+// # Mirror topics
+//
+// Batches are copied unchanged, regardless of max.message.bytes, timestamp limits and compression.type. The topic runs its own
+// retention, compaction and tiering, and also deletes the records below the source's log start offset. A partition with only
+// old message formats is not uploaded until it is promoted. Compacted topics are never tiered. A mirror that would copy a
+// cluster's topics back to it is rejected.
+//
+// The metadata log is not encrypted, so a mirror stores only the name of its credentials. Keeping deleted segments is off by
+// default, because records may be deleted for legal reasons. With --keep-records, a topic that becomes compacted in the source
+// gets unlimited retention instead.
+//
+// During the first copy and on a new leader, TIME-LAG is estimated from record timestamps. The standby assigns producer IDs
+// above 2^40, so that they differ from the source's. In a failback, a transaction whose commit marker was not copied counts as
+// aborted in both clusters, and all its records are saved to lost-found.
+//
+// # Limits of the validation
+//
+//   - If the source has no record left to compare, the partition stops only if the source's log end offset or leader epoch has
+//     decreased. Otherwise the earlier records are reported as unproven.
+//   - Records that the source deleted before they were copied are reported and skipped. With --keep-records and an open
+//     transaction, the partition stops.
+//   - Records that are older than the mirror's first one are reported, and copied only if the topic is deleted in the standby.
+//   - A compacted partition that lagged by more than delete.retention.ms is stale, because it may have missed tombstones. With
+//     an open transaction, it stops. A truncated one is stale too, because a truncated record may have replaced its key's
+//     earlier value. A stale partition can still fail over.
+//   - Like any consumer, the first copy can miss a tombstone or a marker if the source's leader moves to a replica that has
+//     compacted much further.
+//   - Kafka before 2.8 has no topic IDs, so a restored source looks like a recreated topic. So does a truncation of old message
+//     formats, which have no leader epochs.
+//
+// # Running clients
+//
+// After a failover, idempotent producers continue with a new epoch. A librdkafka producer can fail fatally if a batch was in
+// flight when the source died. Transactional producers continue once the application aborts its transaction. A Java producer
+// then has transaction.max.timeout.ms as its timeout. A transactional producer needs a restart if its transactional ID was used
+// in the standby before. Java's also does if its commit was in flight, or if the standby may have assigned the same producer
+// ID.
 package mirror

@@ -47,7 +47,7 @@ func startClients(s *site, bootstrap, signals string) (output func() string) {
 	return output
 }
 
-// The table of clients in docs/reference/mirrors.md. The source dies with records that were not copied, and the
+// "Running clients" in internal/mirror/doc.go. The source dies with records that were not copied, and the
 // bootstrap address then leads to the standby.
 func TestRunningClientsAfterFailover(t *testing.T) {
 	level.Long(t)

@@ -18,4 +18,10 @@
 //  4. A revert sends nothing to the source but reads.
 //  5. A switch does not begin while a selected topic or group is known to stay behind (leftbehind.go).
 //  6. A finished switch reports the topics and groups that appeared too late for that check (stayed.go).
+//
+// If the check of invariant 5 cannot run, the switch warns and continues. A report under invariant 6 leaves the exit code at 0.
+//
+// The reverse mirror has the same patterns, --acls, --keep-deleted and --replication-factor source, but not the standby's
+// --config. Each cluster keeps its settings for the next switch. If the standby has a shorter retention, the reverse mirror
+// gets --keep-records, so that the former source keeps its older records.
 package switchover
