@@ -9,4 +9,6 @@
 //     once, in any goroutine, under no lock, and possibly before the method returns.
 //  2. An initialization or deletion is not sent again while an earlier copy may still arrive.
 //  3. Without requests there is no goroutine, timer or connection.
+//
+// The coordinator prunes __share_group_state itself, so the topic has neither compaction nor retention.
 package sharecoord

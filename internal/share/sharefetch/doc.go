@@ -18,4 +18,23 @@
 // # Lock order
 //
 // exchange.mu -> window.reading or Leader.mu -> window.mu. The log is read under exchange.mu and window.reading only.
+//
+// # Acquisition
+//
+// By default a fetch is rounded up to the end of a record batch. With the consumer config share.acquire.mode=record_limit, it
+// acquires at most max.poll.records.
+// Records that keep failing are redelivered in smaller portions, and alone in their last delivery, so one bad record does not
+// use up the attempts of its neighbours.
+//
+// Transaction markers, and records that retention or compaction has removed, are skipped.
+//
+// # Dead letters
+//
+// A dead letter has the headers __dlq.errors.topic, .partition, .offset, .group, .delivery.count and .message. It has the
+// original key and value only with copy.record.enable, and only if they can be read and fit the dead-letter topic's
+// max.message.bytes.
+//
+// While the dead-letter partition is offline or below its minimum ISR, each record waits for up to five minutes. Deliveries
+// continue until the window is full. An offset reset discards the waiting letters. After that time, or if the topic is missing,
+// misconfigured or rejects five attempts, the record is finished without a dead letter.
 package sharefetch
