@@ -49,4 +49,42 @@
 // epoch and an i32 coordinator epoch (trail.go).
 // Field 10002 is the text of its fair.Owner.
 // Field 10003 is empty, and marks the PrepareAbort of a recovery that aborts a transaction (recover.go).
+//
+// # Memory
+//
+// The limit is divided evenly among the partitions of __transaction_state. The coordinator tells applications apart by
+// principal, client address and ID prefix, which is the text before a counter, timestamp or UUID. After a failover, IDs that
+// were written at transaction.version 0 or by Apache Kafka count against every application with their prefix, and do not expire
+// early.
+//
+// At about 65% of the limit, an application's oldest single-use IDs expire after an idle minute. At about 75%, its new IDs and
+// its transactions with more than 256 partitions are rejected. So are its smaller transactions while open transactions take an
+// eighth of the limit.
+//
+// # Recovery
+//
+// A newly elected coordinator compares its state with the producers of every partition. InitProducerId and EndTxn wait for
+// that, or for 5 seconds if a partition is offline. An offline partition is compared when it returns. A partition whose leader
+// is reachable but fails to list its producers for 30 seconds is skipped with a warning. What a partition has determines what
+// the coordinator does:
+//
+//   - A higher producer epoch, or a transaction at the same epoch that the coordinator has no record of: Raises the epoch above
+//     the partition's and aborts. A commit that it had decided earlier reaches only the partitions that are not ahead.
+//   - An earlier coordinator's marker for a transaction that was aborted while the partition was offline: Raises the epoch, and
+//     reports a possibly partial commit.
+//   - An open transaction of a producer ID that no coordinator knows: Aborts it, once all coordinators are available.
+//   - An open transaction at a lower epoch: Writes the lost marker if the log proves it (invariant 8), and aborts if the log
+//     shows no such transaction. Without proof, the producer's next transaction there ends it with its own outcome.
+//
+// A running coordinator repeats the checks for unknown producer IDs and lower epochs when a partition returns from being
+// offline, or gets a leader from outside its previous ISR. With a leader that runs Apache Kafka or an older release, a write
+// can fail with INVALID_TXN_STATE meanwhile, or arrive before the check. A transaction whose producer ID was replaced since, as
+// happens after 32,767 epochs, is aborted and reported like one that no coordinator knows.
+//
+// Some losses leave no trace, and are not reported:
+//
+//   - A commit that was acknowledged, but reached no partition. The transaction is aborted everywhere.
+//   - A transaction of which a partition lost every record.
+//   - With clients or clusters below transaction version 2, successive transactions share an epoch. If the coordinator returns
+//     with one of them open, it cannot tell that one from a later one, and applies its outcome to both.
 package txn
