@@ -112,14 +112,13 @@
 //
 // # Manifest
 //
-// The first line is tidemark-backup 1 sha256:HEX, with the format version and the SHA-256 of everything after that line. The
-// rest is one JSON object, which tail -n +2 FILE | jq prints.
-// Readers ignore unknown fields, and treat null as an empty list.
+// The first line is "tidemark-backup 1 sha256:HEX", with the format version and the SHA-256 of everything after that line. The
+// rest is one JSON object. Readers ignore unknown fields, and treat null as an empty list.
 //
 //   - id, complete: Must match the file's name.
 //   - clusterId, started: The source cluster, and the start time in RFC 3339 format.
 //   - partial: The run finished, but some partitions have an error.
-//   - scope: cluster is false with --topic. skip says whether groups, acls and quotas were left out. Older backups lack it.
+//   - scope: "cluster" is false with --topic. "skip" says whether groups, acls and quotas were left out. Older backups lack it.
 //   - groupConfigs: The config overrides of each group.
 //   - unreadGroups: Share groups whose offsets could not be read. They keep those of the previous backup.
 //   - topics[]: name, id, replicationFactor, configs (the overrides), inherited (the broker defaults that decide which records
@@ -135,9 +134,9 @@
 //   - partitions[].error: Why the partition could not be copied. The next run resumes from its chunks, but a restore ignores
 //     them.
 //   - partitions[].earlier: The last backup from before the partition was emptied, and its number of records.
-//   - partitions[].chunks[]: In offset order: key, size in bytes, crc32c of the whole file, and from and to. Only the records
+//   - partitions[].chunks[]: In offset order: key, size in bytes, crc32c of the whole file, "from" and "to". Only the records
 //     with offsets in [from, to) belong to this backup.
-//   - Statistics in chunks[]: Of those records: the counts records, keyless and timestamped; minTimestamp and maxTimestamp in
+//   - chunks[] also describes those records: the counts records, keyless and timestamped; minTimestamp and maxTimestamp in
 //     ms; largestBatch; largestRecord, which is 36 bytes plus key, value and headers, plus 10 bytes per header.
 //   - acls[]: name, principal and host, and resourceType, patternType, operation and permission with the codes of Kafka's
 //     protocol.

@@ -24,14 +24,15 @@
 //
 // # Intent
 //
-// Besides those in docs/concepts/placement.md, these configs begin with "tidemark.placement.". A config of a topic is stored
-// under the topic's ID. New intent is rejected while an Apache Kafka controller, which would ignore it, is a voter.
+// The commands write the configs below, with the prefix "tidemark.placement.". docs/concepts/placement.md lists those that
+// operators set. A config of a topic is stored under the topic's ID. New intent is rejected while an Apache Kafka controller,
+// which would ignore it, is a voter.
 //
-//   - drain.ID: drain or decommission, optionally followed by ,allow-fewer-racks. Empties a broker.
-//   - maintenance.ID: true, accept-unavoidable or restart,SECONDS. Puts a node into maintenance mode. The last is a restart
+//   - drain.ID: "drain" or "decommission", optionally followed by ",allow-fewer-racks". Empties a broker.
+//   - maintenance.ID: "true", "accept-unavoidable" or "restart,SECONDS". Puts a node into maintenance mode. The last is a restart
 //     lock of up to a day, to which the controller appends the time and the incarnation.
 //   - replication.factor.TOPIC: A number. Changes a topic's replication factor. Deleted when complete.
-//   - rebalance: all, or any of racks,disks,replicas,bytes,leaders. Rebalances once. Deleted when complete.
+//   - rebalance: "all", or a list of the goals below. Rebalances once. Deleted when complete.
 //   - fill: Broker IDs. Rebalances by copying only to these brokers. Deleted when complete.
 //   - moves: Read-only. The controller's running copies, at most 256.
 //

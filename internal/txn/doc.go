@@ -68,12 +68,12 @@
 // is reachable but fails to list its producers for 30 seconds is skipped with a warning. What a partition has determines what
 // the coordinator does:
 //
-//   - A higher producer epoch, or a transaction at the same epoch that the coordinator has no record of: Raises the epoch above
-//     the partition's and aborts. A commit that it had decided earlier reaches only the partitions that are not ahead.
-//   - An earlier coordinator's marker for a transaction that was aborted while the partition was offline: Raises the epoch, and
-//     reports a possibly partial commit.
-//   - An open transaction of a producer ID that no coordinator knows: Aborts it, once all coordinators are available.
-//   - An open transaction at a lower epoch: Writes the lost marker if the log proves it (invariant 8), and aborts if the log
+//   - For a higher producer epoch, or an unknown transaction at the same epoch, it raises the epoch above the partition's and
+//     aborts. A commit that it had decided earlier reaches only the partitions that are not ahead.
+//   - For an earlier coordinator's marker of a transaction that was aborted while the partition was offline, it raises the
+//     epoch, and reports a possibly partial commit.
+//   - It aborts an open transaction of a producer ID that no coordinator knows, once all coordinators are available.
+//   - For a transaction at a lower epoch, it writes the lost marker if the log proves it (invariant 8), and aborts if the log
 //     shows no such transaction. Without proof, the producer's next transaction there ends it with its own outcome.
 //
 // A running coordinator repeats the checks for unknown producer IDs and lower epochs when a partition returns from being

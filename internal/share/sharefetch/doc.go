@@ -35,6 +35,6 @@
 // max.message.bytes.
 //
 // While the dead-letter partition is offline or below its minimum ISR, each record waits for up to five minutes. Deliveries
-// continue until the window is full. An offset reset discards the waiting letters. After that time, or if the topic is missing,
+// continue until the window is full. An offset reset discards the waiting letters. After the wait, or if the topic is missing,
 // misconfigured or rejects five attempts, the record is finished without a dead letter.
 package sharefetch

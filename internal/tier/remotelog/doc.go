@@ -36,16 +36,12 @@
 // a typo or a failed mount, neither uploads nor deletes segments. Nothing is uploaded while a broker without tiered storage is
 // registered. The first record of an uncached segment takes three round trips to the store.
 //
-//   - Confirmation: a replica reads from each object of a segment, and compares the last batch with its own: After the upload,
-//     and after a restart while the segment is still local. Three small GETs for each segment and replica.
-//   - Identity: a broker compares the store ID in the object tidemark-cluster with the one in the cluster metadata: Before and
-//     after it uploads, and before it deletes in either tier. One GET for each uploaded segment, plus about one a second at
-//     most.
-//   - Offsets: the leader records which offsets the store holds, so that tiered verify and recover find removed segments
-//     without a cluster: After an upload or an election, and before a deletion. One small PUT.
-//   - Audit: a broker lists the objects of its replicas, and reports missing, shortened or archived ones as TIER_OBJECT_LOST:
-//     Every tidemark.remote.storage.audit.interval.ms, five minutes by default. On each broker, two GETs, and one LIST for each
-//     1,000 objects or at least for each topic. At most 40 a second.
+//   - A replica confirms a segment with three small GETs after its upload, and after a restart while it is still local.
+//   - A broker checks the store's ID before and after an upload, and before it deletes in either tier. That takes one GET for
+//     each uploaded segment, plus about one a second at most.
+//   - The leader records the store's offsets with one PUT after an upload or an election, and before a deletion, so that
+//     removed segments can be found without a cluster.
+//   - An audit takes two GETs, and one LIST for each 1,000 objects or at least for each topic, at up to 40 a second.
 //
 // Above 100,000 segments, a broker audits less often: with 300,000, in every third interval. If a log object is smaller than
 // its segment, as when Apache Kafka compressed it, the broker reads its manifest once after each startup, at most 1,000 per
@@ -64,8 +60,7 @@
 //   - Kafka's configs: remote.storage.enable=false with remote.log.delete.on.disable=true disables tiering like tiered disable
 //     without --copy-back. DescribeConfigs returns false immediately, but the topic stays tiered until every replica has its
 //     records.
-//   - Stopping only the uploads: Set remote.log.copy.disable=true, and both local retention limits to -2.
-//   - Downloads: Stay within remote.log.manager.fetch.max.bytes.per.second, and leave 5 % of the disk free, or 16 GiB if that
+//   - Downloads stay within remote.log.manager.fetch.max.bytes.per.second, and leave 5 % of the disk free, or 16 GiB if that
 //     is less. A new replica waits until its leader has finished.
 //   - An offline replica: The objects are kept until this replica has downloaded its records too, because an older release
 //     could rejoin the ISR without them. After --force, the replica fetches the log again before it rejoins, unless the topic
@@ -75,7 +70,7 @@
 //     offset.
 //   - Enabling it again, or cancelling: Deletions of remote segments may still be pending. If remote segments are left, a
 //     replica whose whole log is local therefore pauses local retention for a minute. Meanwhile it reports no offsets as
-//     uploaded, and its new followers copy the whole log. The same applies for a minute after you set
+//     uploaded, and its new followers copy the whole log. The same applies for a minute after setting
 //     remote.log.delete.on.disable=true, and after each startup with that config.
 //   - The cluster has an Apache Kafka node: No replica downloads records, and --copy-back is rejected. Each replica keeps only
 //     its own local records, and the plan names the largest loss in the ISR.
