@@ -464,6 +464,8 @@ func TestEffectiveConfiguration(t *testing.T) {
 			rec  metadata.Record
 			want time.Duration
 		}{
+			// Hours and minutes are not dynamic, and count only where they lengthen retention.
+			{conf(metadata.BrokerResource, "", "log.retention.hours", "0"), time.Second},
 			{conf(metadata.BrokerResource, "", "log.retention.hours", "2"), 2 * time.Hour},
 			{conf(metadata.BrokerResource, "", "log.retention.ms", "3000"), 3 * time.Second},
 			{conf(metadata.BrokerResource, "2", "log.retention.ms", "4000"), 3 * time.Second}, // another broker's
@@ -471,6 +473,7 @@ func TestEffectiveConfiguration(t *testing.T) {
 			{conf(metadata.TopicResource, "a", "retention.ms", "-1"), -time.Millisecond},
 			{conf(metadata.TopicResource, "b", "retention.ms", "9"), -time.Millisecond}, // another topic's
 			{conf(metadata.TopicResource, "a", "retention.ms", ""), time.Minute},
+			{conf(metadata.BrokerResource, "", "log.retention.ms", "120000"), 2 * time.Minute},
 		} {
 			n.apply(t, false, c.rec)
 			if got := p.Log().Config().Retention; got != c.want {

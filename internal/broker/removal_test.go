@@ -79,3 +79,17 @@ func TestUnreadableRetentionDeletesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestStoredReadOnlySettingsShortenNothing(t *testing.T) {
+	inBubble(t, 1, func(*Config) {}, func(t *testing.T, n *node) {
+		records := append(cluster(), topic("a"), part("a", 0, 1, 1))
+		for _, name := range []string{"log.retention.hours", "log.retention.minutes", "log.roll.hours", "log.roll.jitter.hours"} {
+			records = append(records, &metadata.ConfigRecord{Type: metadata.BrokerResource, Name: name, Value: new("1")})
+		}
+		n.apply(t, true, records...)
+		const week = 7 * 24 * time.Hour
+		if c := n.at(t, "a", 0).Log().Config(); c.Retention != week || c.SegmentAge != week || c.SegmentJitter != 0 {
+			t.Errorf("retention %s, roll after %s with jitter %s", c.Retention, c.SegmentAge, c.SegmentJitter)
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/commitlog"
+	"tidemark/internal/controller"
 	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
@@ -55,14 +56,12 @@ var synonyms = map[string][]synonym{
 	"min.insync.replicas":             {{"min.insync.replicas", 1}},
 	"preallocate":                     {{"log.preallocate", 1}},
 	"retention.bytes":                 {{"log.retention.bytes", 1}},
-	"retention.ms": {
-		{"log.retention.ms", 1}, {"log.retention.minutes", 60e3}, {"log.retention.hours", 3600e3},
-	},
-	"segment.bytes":                  {{"log.segment.bytes", 1}},
-	"segment.index.bytes":            {{"log.index.size.max.bytes", 1}},
-	"segment.jitter.ms":              {{"log.roll.jitter.ms", 1}, {"log.roll.jitter.hours", 3600e3}},
-	"segment.ms":                     {{"log.roll.ms", 1}, {"log.roll.hours", 3600e3}},
-	"unclean.leader.election.enable": {{"unclean.leader.election.enable", 1}},
+	"retention.ms":                    {{"log.retention.ms", 1}},
+	"segment.bytes":                   {{"log.segment.bytes", 1}},
+	"segment.index.bytes":             {{"log.index.size.max.bytes", 1}},
+	"segment.jitter.ms":               {{"log.roll.jitter.ms", 1}},
+	"segment.ms":                      {{"log.roll.ms", 1}},
+	"unclean.leader.election.enable":  {{"unclean.leader.election.enable", 1}},
 }
 
 // lookup finds the values of one topic: its own override, then the dynamic
@@ -199,6 +198,10 @@ func (b *Broker) retention(l lookup, topic, name string, limit int64) int64 {
 // resolveTopic leaves out what differs between the partitions of a topic.
 func (b *Broker) resolveTopic(img *metadata.Image, topic string, defaults map[string]string) topicConfig {
 	l := lookupFor(img, b.cfg.Self, topic, defaults)
+	age := l
+	if longer := (controller.Defaults{Node: b.cfg.Self, Static: defaults}).LongerRetention(img); longer.Name != "" {
+		age.broker = map[string]string{"log.retention.ms": longer.RetentionMs}
+	}
 	policy := strings.Split(l.str("cleanup.policy", "delete"), ",")
 	for i := range policy {
 		policy[i] = strings.TrimSpace(policy[i])
@@ -211,7 +214,7 @@ func (b *Broker) resolveTopic(img *metadata.Image, topic string, defaults map[st
 		IndexInterval:     int(l.int("index.interval.bytes", 4096)),
 		IndexMaxBytes:     int(l.int("segment.index.bytes", 10<<20)),
 		RetentionBytes:    b.retention(l, topic, "retention.bytes", l.int("retention.bytes", -1)),
-		Retention:         time.Duration(b.retention(l, topic, "retention.ms", int64(l.millis("retention.ms", weekMillis)))),
+		Retention:         time.Duration(b.retention(age, topic, "retention.ms", int64(age.millis("retention.ms", weekMillis)))),
 		FileDeleteDelay:   l.millis("file.delete.delay.ms", 60000),
 		FlushMessages:     l.int("flush.messages", math.MaxInt64),
 		FlushInterval:     flushInterval(l.millis("flush.ms", math.MaxInt64)),

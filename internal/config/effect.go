@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/controller"
 	"tidemark/internal/effect"
 	"tidemark/internal/metadata"
 )
@@ -64,7 +65,8 @@ func (c *Config) RoleWarnings() []string {
 	return warnings
 }
 
-// MetadataWarnings names the settings that the cluster read once, with another value.
+// MetadataWarnings names the settings that the cluster read once, with another value, and the stored values of
+// settings that are not dynamic.
 func (c *Config) MetadataWarnings(img *metadata.Image) []string {
 	var warnings []string
 	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
@@ -73,7 +75,26 @@ func (c *Config) MetadataWarnings(img *metadata.Image) []string {
 			warnings = append(warnings, fmt.Sprintf("%s: %s=%s has %s", s.From, name, s.Value, gap))
 		}
 	}
+	if c.Broker { // a controller's file does not show which retention the brokers have
+		for _, stored := range (controller.Defaults{Node: c.NodeID, Static: c.Topics.Defaults}).ReadOnlyConfigs(img) {
+			warnings = append(warnings, readOnlyWarning(stored))
+		}
+	}
 	return warnings
+}
+
+func readOnlyWarning(stored controller.ReadOnlyConfig) string {
+	target := "--cluster"
+	if stored.Resource.Name != "" {
+		target = "--broker " + stored.Resource.Name
+	}
+	outcome, command := "this broker ignores its stored value", fmt.Sprintf("tidemark config unset %s %s", target, stored.Name)
+	if stored.RetentionMs != "" {
+		outcome = "this broker applies its stored value only because that lengthens retention"
+		command = fmt.Sprintf("tidemark config set %s log.retention.ms=%s && %s", target, stored.RetentionMs, command)
+	}
+	return fmt.Sprintf("%s is not dynamic, and %s; if the brokers' files differ, follow tidemark explain, and otherwise run: %s",
+		stored.Name, outcome, command)
 }
 
 // Caveat returns why a setting of this configuration is not in effect, or "". It completes "The setting has".

@@ -70,3 +70,20 @@ func TestWarningNeverAdvisesALowerMinimum(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningOfAStoredReadOnlySetting(t *testing.T) {
+	c, err := loadSingleNode("log.retention.hours=2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const unset = "tidemark config unset --cluster log.retention.hours]"
+	for hours, ending := range map[string]string{
+		"1": "run: " + unset, "2": "run: " + unset, "3": "run: tidemark config set --cluster log.retention.ms=10800000 && " + unset,
+	} {
+		img := metadata.Empty()
+		img.Configs[metadata.Resource{Type: metadata.BrokerResource}] = map[string]string{"log.retention.hours": hours}
+		if got := fmt.Sprint(c.MetadataWarnings(img)); !strings.HasSuffix(got, ending) {
+			t.Errorf("with %s stored: %s", hours, got)
+		}
+	}
+}

@@ -20,6 +20,18 @@ type Defaults struct {
 // Inherited is the value for topics that don't set the config: from this node's
 // dynamic configs, the cluster's, this node's static ones, the default.
 func (d Defaults) Inherited(img *metadata.Image, def TopicConfig) (string, ConfigSource) {
+	if def.Name == "retention.ms" {
+		if longer := d.LongerRetention(img); longer.Resource.Name != "" {
+			return longer.RetentionMs, SourceBroker
+		} else if longer.Name != "" {
+			return longer.RetentionMs, SourceCluster
+		}
+	}
+	return d.regular(img, def)
+}
+
+// regular is Inherited without stored read-only values.
+func (d Defaults) regular(img *metadata.Image, def TopicConfig) (string, ConfigSource) {
 	if len(def.Synonyms) > 0 {
 		name := def.Synonyms[0]
 		own := metadata.Resource{Type: metadata.BrokerResource, Name: idString(d.Node)}

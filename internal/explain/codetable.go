@@ -131,7 +131,7 @@ var codeTable = []codeRow{
 	{code: CodeConfigMismatch, traits: neverRootCause, meaning: "a setting, a listener or the use of racks differs between brokers"},
 	{code: CodeSettingIneffective, traits: neverRootCause,
 		meaning: "a value in a node's configuration [has no effect there](../operations/configure.md#where-a-setting-takes-effect), " +
-			"or a dead-letter topic needs a higher `share.version`"},
+			"a stored config is not dynamic, or a dead-letter topic needs a higher `share.version`"},
 	{code: CodeCoordinatorUnavailable, harm: HarmErrors, traits: harmsClients | neverRootCause,
 		meaning: "groups or transactions have no coordinator, for example because its topic cannot be created"},
 	{code: CodeCoordinatorLoadFailed, harm: HarmErrors, traits: harmsClients,

@@ -70,6 +70,8 @@ func (a *Admin) PlanConfigs(ctx context.Context, r ConfigResource, values map[st
 		case name == metadata.TierDisablingConfig: // DescribeConfigs omits it
 		case c.Unset && old.Override:
 			c.New = old.inherited
+		case c.Unset && old.ReadOnly && r.kind == kmsg.ConfigResourceTypeBroker && r != ClusterConfigs():
+			c.New = c.Old // a broker does not describe a stored value that it ignores
 		case c.Unset:
 			c.New, c.NoOp = c.Old, true
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s is not set on %v, so there is nothing to unset", name, r))
@@ -114,7 +116,7 @@ func (a *Admin) inheritedValue(ctx context.Context, r ConfigResource, c Config) 
 // brokerRetentionMs returns the retention time that broker configs set in any unit, or nil.
 func brokerRetentionMs(configs map[string]Config) (ms *string) {
 	for _, name := range []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"} {
-		ms = cmp.Or(ms, inMillis(name, configs[name].Value))
+		ms = cmp.Or(ms, inMillis(name, configs[name].onBroker))
 	}
 	return ms
 }

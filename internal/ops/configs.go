@@ -94,6 +94,7 @@ type Config struct {
 	Note string `json:"note,omitempty"`
 
 	inherited *string // the value without the override, if known
+	onBroker  *string // the value that a broker uses, which for a read-only config can differ from the cluster's
 }
 
 // Configs returns a resource's configs by name. For the cluster, configs without a
@@ -120,6 +121,9 @@ func (a *Admin) Configs(ctx context.Context, r ConfigResource) (map[string]Confi
 		for _, c := range described[q] {
 			config := r.config(c)
 			config.Note = cmp.Or(noteOf(c), out[c.Name].Note)
+			if config.onBroker = config.Value; c.ReadOnly && q == ClusterConfigs() {
+				config.onBroker = out[c.Name].onBroker
+			}
 			out[c.Name] = config
 		}
 	}

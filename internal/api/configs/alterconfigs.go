@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"cmp"
 	"context"
 
 	"tidemark/internal/acl"
@@ -125,7 +126,7 @@ func alterOutcomes(msg kmsg.Response) (out []alterOutcome) {
 }
 
 // serveAlterConfigs answers on a controller. Log levels never come this far: each node keeps its own.
-func serveAlterConfigs(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.Response, error) {
+func (a *describeConfigsAPI) serveAlterConfigs(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.Response, error) {
 	asked := alteredResources(c.Msg)
 	outcomes := make([]alterOutcome, len(asked))
 	var may []int
@@ -146,8 +147,24 @@ func serveAlterConfigs(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.
 	}
 	for k, res := range resp.Resources {
 		outcomes[may[k]] = asked[may[k]].outcome(api.VerdictCode(res.Code), api.VerdictText(res))
+		if !res.Failed() {
+			a.warnOfReadOnly(asked[may[k]])
+		}
 	}
 	return alterResponse(c.Msg, outcomes), nil
+}
+
+// warnOfReadOnly logs the accepted settings that a broker would have rejected. Kafka's controller accepts them too.
+func (a *describeConfigsAPI) warnOfReadOnly(r alteredResource) {
+	if a.Log == nil || r.Type != metadata.BrokerResource {
+		return
+	}
+	for _, s := range r.set {
+		if a.settings[s.name].Kind != "" && !dynamicSetting(s.name) {
+			a.Log.Warn("accepted a config that is not dynamic; set it in the nodes' files, and run tidemark explain to remove it safely",
+				"setting", s.name, "broker", cmp.Or(r.Name, "all"))
+		}
+	}
 }
 
 // alteration is the request as the controller takes it.

@@ -13,8 +13,8 @@ import (
 // RegisterDecisions adds config changes to a controller's listener. The active controller decides them, except for
 // log levels, which each node keeps in o.Loggers.
 func RegisterDecisions(h *api.Handlers, s api.Submitter, o Options) {
-	local := &alterConfigsAPI{now: &describeConfigsAPI{Options: o}}
-	h.Register(wire.KeyAlterConfigs, api.Decided(s, serveAlterConfigs))
+	local := &alterConfigsAPI{now: newDescribeConfigs(o)}
+	h.Register(wire.KeyAlterConfigs, api.Decided(s, local.now.serveAlterConfigs))
 	h.Register(wire.KeyIncrementalAlterConfigs, func(c *api.Call) {
 		answered, left := local.alterControllerLoggers(c)
 		if len(answered) > 0 && len(left) == 0 { // which a standby controller can answer too
@@ -24,7 +24,7 @@ func RegisterDecisions(h *api.Handlers, s api.Submitter, o Options) {
 		api.Decided(s, func(ctx context.Context, s api.Submitter, c *api.Call) (kmsg.Response, error) {
 			rest := *c
 			rest.Msg = only(c.Msg, left)
-			resp, err := serveAlterConfigs(ctx, s, &rest)
+			resp, err := local.now.serveAlterConfigs(ctx, s, &rest)
 			return alterResponse(c.Msg, append(answered, alterOutcomes(resp)...)), err
 		})(c)
 	})

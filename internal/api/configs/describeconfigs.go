@@ -2,6 +2,7 @@ package configs
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,6 +61,8 @@ type Options struct {
 	Defaults controller.Defaults
 	// Caveat returns why a static setting is not in effect, or "". It may be nil.
 	Caveat func(img *metadata.Image, name string) string
+	// Log gets a controller's warnings about the configs that it stores. It may be nil.
+	Log *slog.Logger
 	// Loggers may be nil: then there is nothing to show or to change.
 	Loggers Loggers
 	// RequestLog is switched by the level of its logger; it may be nil.
@@ -304,6 +307,9 @@ func (a *describeConfigsAPI) broker(img *metadata.Image, open bool) []configEntr
 		default:
 			e.value = cmp.Or(s.given(), s.byDefault())
 		}
+		if longer := a.Defaults.LongerRetention(img); longer.Name != "" && name == "log.retention.ms" {
+			e.value = &longer.RetentionMs // clients take the finest unit for the one in effect
+		}
 		if finer := a.overridingUnit(img, name); finer != "" {
 			e.doc = effect.DocPrefix + "no effect: " + finer + " overrides it"
 		}
@@ -400,11 +406,13 @@ func (a *describeConfigsAPI) brokerEntry(name string) configEntry {
 // config, whose unit may differ from the setting's, only defaults are.
 func (a *describeConfigsAPI) synonyms(img *metadata.Image, name string, names []string, topic bool) []configSynonym {
 	var list []configSynonym
+	longer := a.Defaults.LongerRetention(img)
 	dynamic := func(resource string, source kmsg.ConfigSource) {
 		set := img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: resource}]
 		for _, n := range names {
 			// Of a setting that exists and counts only at start, nobody has taken notice.
-			if v, ok := set[n]; ok && (dynamicSetting(n) || a.settings[n].Kind == "") {
+			if v, ok := set[n]; ok && (dynamicSetting(n) || a.settings[n].Kind == "" ||
+				n == longer.Name && resource == longer.Resource.Name) {
 				list = append(list, configSynonym{n, a.normal(n, v), source})
 			}
 		}

@@ -1,0 +1,91 @@
+package explain
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+)
+
+// readOnlyConfig is a stored value of a setting that is not dynamic, with its effect on the brokers that it is set for.
+type readOnlyConfig struct {
+	resource    metadata.Resource
+	name        string
+	retentionMs string // on the applying brokers
+
+	applying, ignoring, unknown []model.BrokerID
+}
+
+// checkReadOnlyConfigs reports the stored values of settings that are not dynamic.
+func checkReadOnlyConfigs(q *inquiry) {
+	if !q.wholeCluster() || q.Foreign {
+		return
+	}
+	for _, c := range q.readOnlyConfigs() {
+		scope := "the cluster"
+		if c.resource.Name != "" {
+			scope = "broker " + c.resource.Name
+		}
+		f := draft{Code: CodeSettingIneffective, Culprit: named(OfSetting, c.name), Never: true,
+			Sentence: fmt.Sprintf("The setting %s is not dynamic, but a value is stored for %s", c.name, scope),
+			Command:  q.unset("broker", []string{c.resource.Name}, c.name)}
+		switch {
+		case len(c.unknown) > 0:
+			f.Sentence += ": its effect on " + nodeList("broker", c.unknown) + " is unknown"
+			f.Advice, f.Command = "Removing it can shorten retention. Run tidemark explain again when all brokers respond.", ""
+		case len(c.applying) > 0:
+			f.Sentence += ": it applies on " + nodeList("broker", c.applying) + " only because it lengthens retention"
+			f.Advice = "Apache Kafka would ignore it and delete the older records. Replace it with log.retention.ms:"
+			f.Command = strings.Join(append(q.keepRetention(c), f.Command), " && ")
+		default:
+			f.Sentence += ": it has no effect"
+			f.Advice = "If you need the value, set it in the nodes' configuration. Remove the stored one:"
+		}
+		q.addRisk(f)
+	}
+}
+
+// readOnlyConfigs evaluates each value with every broker's own file.
+func (q *inquiry) readOnlyConfigs() (all []readOnlyConfig) {
+	for _, id := range slices.Sorted(maps.Keys(q.Image.Brokers)) {
+		fileMs, reported := "0", false // a broker without a report may have the shortest retention
+		if n := q.Nodes[id]; n != nil && n.Configs["log.retention.ms"] != "" {
+			fileMs, reported = n.Configs["log.retention.ms"], true
+		}
+		broker := controller.Defaults{Node: id, Static: map[string]string{"retention.ms": fileMs}}
+		for _, stored := range broker.ReadOnlyConfigs(q.Image) {
+			i := slices.IndexFunc(all, func(c readOnlyConfig) bool { return c.resource == stored.Resource && c.name == stored.Name })
+			if i < 0 {
+				i, all = len(all), append(all, readOnlyConfig{resource: stored.Resource, name: stored.Name})
+			}
+			switch c := &all[i]; {
+			case stored.RetentionMs == "":
+				c.ignoring = append(c.ignoring, id)
+			case reported:
+				c.applying, c.retentionMs = append(c.applying, id), stored.RetentionMs
+			default:
+				c.unknown = append(c.unknown, id)
+			}
+		}
+	}
+	return all
+}
+
+// keepRetention returns the commands that keep every broker's retention without c. A cluster-wide value would shorten it on a
+// broker that ignores c.
+func (q *inquiry) keepRetention(c readOnlyConfig) (commands []string) {
+	set := func(target string) string {
+		return fmt.Sprintf("tidemark config set %s %s log.retention.ms=%s", q.bootstrap(), target, c.retentionMs)
+	}
+	if c.resource.Name == "" && len(c.ignoring) == 0 {
+		return []string{set("--cluster")}
+	}
+	for _, id := range c.applying {
+		commands = append(commands, set(fmt.Sprint("--broker ", id)))
+	}
+	return commands
+}

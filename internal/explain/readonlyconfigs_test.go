@@ -1,0 +1,34 @@
+package explain
+
+import (
+	"testing"
+
+	"tidemark/internal/metadata"
+	"tidemark/internal/placement"
+)
+
+func TestStoredReadOnlyConfigs(t *testing.T) {
+	const day = "86400000"
+	stored := func(hours, fileOfSecond string) func(*Evidence) {
+		return func(e *Evidence) {
+			for _, n := range e.Nodes {
+				n.Configs = map[string]string{"log.retention.ms": day}
+			}
+			e.Nodes[2].Configs["log.retention.ms"] = fileOfSecond
+			if fileOfSecond == "" {
+				e.Nodes[2].Configs = nil
+			}
+			e.Image.Configs[placement.Resource] = map[string]string{"log.retention.hours": hours}
+		}
+	}
+	const risk = "SETTING_NOT_IN_EFFECT setting log.retention.hours note"
+	runCases(t, []diagnosisCase{
+		{"shorter", stored("1", day), risk, "it has no effect"},
+		{"longer", stored("48", day), risk, "--cluster log.retention.ms=172800000 && tidemark config unset"},
+		{"a file is unknown", stored("1", ""), risk, "its effect on broker 2 is unknown"},
+		{"one broker has its own retention", func(e *Evidence) {
+			stored("48", day)(e)
+			e.Image.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: "2"}] = map[string]string{"log.retention.ms": day}
+		}, risk, "--broker 3 log.retention.ms=172800000 &&"},
+	})
+}
