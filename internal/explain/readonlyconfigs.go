@@ -30,9 +30,10 @@ func checkReadOnlyConfigs(q *inquiry) {
 		if c.resource.Name != "" {
 			scope = "broker " + c.resource.Name
 		}
+		remove := q.unset("broker", []string{c.resource.Name}, c.name)
 		f := draft{Code: CodeSettingIneffective, Culprit: named(OfSetting, c.name), Never: true,
 			Sentence: fmt.Sprintf("The setting %s is not dynamic, but a value is stored for %s", c.name, scope),
-			Command:  q.unset("broker", []string{c.resource.Name}, c.name)}
+			Command:  remove}
 		switch {
 		case len(c.unknown) > 0:
 			f.Sentence += ": its effect on " + nodeList("broker", c.unknown) + " is unknown"
@@ -40,7 +41,7 @@ func checkReadOnlyConfigs(q *inquiry) {
 		case len(c.applying) > 0:
 			f.Sentence += ": it applies on " + nodeList("broker", c.applying) + " only because it lengthens retention"
 			f.Advice = "Apache Kafka would ignore it and delete the older records. Replace it with log.retention.ms:"
-			f.Command = strings.Join(append(q.keepRetention(c), f.Command), " && ")
+			f.Command = strings.Join(append(q.keepRetention(c), remove), " && ")
 		default:
 			f.Sentence += ": it has no effect"
 			f.Advice = "If you need the value, set it in the nodes' configuration. Remove the stored one:"
