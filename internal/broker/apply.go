@@ -343,8 +343,9 @@ func (b *Broker) leadOn(leaders []*change, img *metadata.Image) {
 	for _, c := range leaders {
 		h := c.h
 		b.dropLogReport(h)
-		b.raiseMinISR(h, img)
-		if err := h.P.BecomeLeader(stateOf(c, img)); err != nil {
+		s := stateOf(c, img)
+		s.MinISR = b.resolve(img, c.tp).minISR
+		if err := h.P.BecomeLeader(s); err != nil {
 			kind := journal.ReplicaFailed
 			if errors.Is(err, partition.ErrFencedEpoch) { // after a crash, the first metadata can be older than the log
 				kind = journal.Note
@@ -414,7 +415,7 @@ func (b *Broker) assignment(h *hosted, mp *metadata.Partition, at *addresses) (f
 	addr, outOfSync := at.of(mp.Leader), !slices.Contains(mp.ISR, b.cfg.Self)
 	// A copy that the ISR needs to accept writes is as urgent as any catch-up.
 	spare := outOfSync && slices.Contains(mp.Adding, b.cfg.Self) && at.img.Meets(model.ISRMinimum{
-		Replicas: h.P.Settings().MinISR, Racks: mp.MinRacks(at.img.RackRule(h.P.TopicID()).InForce())}, mp.ISR)
+		Replicas: b.resolve(at.img, h.P.TP()).minISR, Racks: mp.MinRacks(at.img.RackRule(h.P.TopicID()).InForce())}, mp.ISR)
 	return fetcher.Assignment{
 		TP: h.P.TP(), TopicID: h.P.TopicID(), Leader: mp.Leader, Addr: addr, Epoch: mp.LeaderEpoch, Replica: following{b, h},
 		OutOfSync: outOfSync, Copy: spare,

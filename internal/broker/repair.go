@@ -161,7 +161,8 @@ func (b *Broker) reconcile(h *hosted) {
 
 func (b *Broker) repairFacts(h *hosted, mp *metadata.Partition, fits bool) recovery.Facts {
 	log := h.P.Log()
-	f := recovery.Facts{Self: b.cfg.Self, Image: b.Image(), Topic: h.P.TopicID(), Partition: mp, MinISR: h.P.Settings().MinISR,
+	f := recovery.Facts{Self: b.cfg.Self, Image: b.Image(), Topic: h.P.TopicID(), Partition: mp,
+		MinISR:  b.resolve(b.Image(), h.P.TP()).minISR,
 		Defects: h.Defects(), Fits: fits, LogEnd: h.P.LogEnd(), Compaction: log.Compaction(), CaughtUp: h.P.CaughtUp(),
 		SetAside: log.HasPreRepair()}
 	switch {

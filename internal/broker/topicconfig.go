@@ -20,6 +20,7 @@ import (
 
 // topicConfig is the effective configuration of one topic on this broker.
 type topicConfig struct {
+	minISR   int
 	log      commitlog.Config
 	settings partition.Settings
 	unclean  bool // unclean.leader.election.enable
@@ -206,7 +207,7 @@ func (b *Broker) resolveTopic(img *metadata.Image, topic string, defaults map[st
 	for i := range policy {
 		policy[i] = strings.TrimSpace(policy[i])
 	}
-	c := topicConfig{unclean: l.bool("unclean.leader.election.enable")}
+	c := topicConfig{unclean: l.bool("unclean.leader.election.enable"), minISR: int(max(1, l.int("min.insync.replicas", 1)))}
 	c.log = commitlog.Config{
 		SegmentBytes:      l.int("segment.bytes", 1<<30),
 		SegmentAge:        l.millis("segment.ms", weekMillis),
@@ -242,7 +243,6 @@ func (b *Broker) resolveTopic(img *metadata.Image, topic string, defaults map[st
 		TimestampAfterMax:  l.int("message.timestamp.after.max.ms", timestampAfterMs),
 		Codec:              codec,
 		Recompress:         recompress,
-		MinISR:             int(max(1, l.int("min.insync.replicas", 1))),
 		LagTimeMax:         b.cfg.LagTimeMax,
 		// flush.messages=1 asks for every record on disk before it counts.
 		FlushOnAck:    c.log.FlushMessages == 1,
@@ -317,16 +317,17 @@ func (b *Broker) reconfigure(img *metadata.Image, some []*hosted) {
 		h.unsafe = c.unclean
 		h.P.Log().UpdateConfig(c.log)
 		h.P.UpdateSettings(c.settings)
+		b.updateMinISR(h, img)
 		b.proofs.grant(h)
 		perform(h.P)
 	}
 }
 
-// raiseMinISR applies a higher min.insync.replicas before a leader takes its ISR from img. Under the old value, that ISR could
-// commit records that the ELR lacks. A lower value is safe only with the new role, so it waits for reconfigure.
-func (b *Broker) raiseMinISR(h *hosted, img *metadata.Image) {
-	if s, minISR := h.P.Settings(), b.resolve(img, h.P.TP()).settings.MinISR; minISR > s.MinISR {
-		s.MinISR = minISR
-		h.P.UpdateSettings(s)
+// updateMinISR passes min.insync.replicas to a replica that leads in the image's leader epoch. A leader whose role change is
+// deferred keeps the value that belongs to its ISR.
+func (b *Broker) updateMinISR(h *hosted, img *metadata.Image) {
+	leads, epoch := h.P.Leads()
+	if _, mp, ok := img.PartitionByID(idOf(h.P)); ok && leads && mp.LeaderEpoch == epoch {
+		b.leadOn([]*change{{tp: h.P.TP(), id: h.P.TopicID(), new: mp, h: h}}, img)
 	}
 }

@@ -27,7 +27,7 @@ func (oneLife) BrokerStatus(model.BrokerID) replica.BrokerStatus {
 func TestRealPartition(t *testing.T) {
 	p, err := partition.Open(partition.Options{
 		TP: model.TopicPartition{Topic: group.OffsetsTopic}, Self: 1, Brokers: oneLife{},
-		Settings: partition.Settings{MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 20, Compacted: true, MinISR: 1,
+		Settings: partition.Settings{MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 20, Compacted: true,
 			LagTimeMax: time.Minute, TimestampAfterMax: 1 << 40, TimestampBeforeMax: 1 << 60},
 		LogOptions: commitlog.Options{FS: vfs.NewMem(), Dir: "o",
 			Config: commitlog.Config{SegmentBytes: 1 << 20, IndexInterval: 4096, IndexMaxBytes: 1 << 20}},

@@ -29,7 +29,7 @@ func (alone) BrokerStatus(model.BrokerID) replica.BrokerStatus { return replica.
 func (alone) Propose(*partition.Partition, *replica.ISRChange) {}
 func (alone) wants(tp model.TopicPartition) (partition.Options, bool) {
 	o := partition.Options{TP: tp, TopicID: model.TopicID{1}, Self: 1, Brokers: alone{}, Sender: alone{},
-		Settings: partition.Settings{MinISR: 1, TimestampBeforeMax: math.MaxInt64, TimestampAfterMax: math.MaxInt64}}
+		Settings: partition.Settings{TimestampBeforeMax: math.MaxInt64, TimestampAfterMax: math.MaxInt64}}
 	o.LogOptions.Config = commitlog.DefaultConfig()
 	return o, true
 }

@@ -18,7 +18,7 @@ func benchPartition(b *testing.B) *Partition {
 	h := &host{}
 	p, err := Open(Options{
 		TP: tp, Self: 1, Brokers: h,
-		Settings:   Settings{MaxBatchBytes: 2 << 20, MinISR: 1, LagTimeMax: 1e9, TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62},
+		Settings:   Settings{MaxBatchBytes: 2 << 20, LagTimeMax: 1e9, TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62},
 		LogOptions: commitlog.Options{FS: vfs.OS, Dir: b.TempDir(), Config: commitlog.DefaultConfig()},
 	})
 	if err != nil {

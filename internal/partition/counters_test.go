@@ -81,7 +81,7 @@ func TestMeasure(t *testing.T) {
 // it is sent is counted apart (KIP-352).
 func TestReassignmentIsNotUnderReplication(t *testing.T) {
 	h := newHost(t)
-	state := State{Leader: 1, Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2}, Adding: []model.BrokerID{3}}
+	state := State{Leader: 1, MinISR: 2, Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2}, Adding: []model.BrokerID{3}}
 	if err := h.p.BecomeLeader(state); err != nil {
 		t.Fatal(err)
 	}

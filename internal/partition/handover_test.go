@@ -57,19 +57,6 @@ func TestHandoverWaitsForAnAdmittedAppend(t *testing.T) {
 	h.handOver(to, handover.Complete)
 }
 
-func TestDeposedLeaderKeepsItsMinISR(t *testing.T) {
-	h := newHost(t)
-	h.lead(0, 1)
-	h.append(Append{}, "a")
-	h.p.Seal()
-	s := h.p.Settings()
-	s.MinISR = 1
-	h.p.UpdateSettings(s)
-	h.wantHW(0)
-	h.lead(2, 1)
-	h.wantHW(1)
-}
-
 func TestHandoverWithAFencedFollower(t *testing.T) {
 	h, waits := newHost(t), purgatory.New(10)
 	defer waits.Close()

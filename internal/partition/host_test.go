@@ -18,6 +18,7 @@ var tp = model.TopicPartition{Topic: "orders", Partition: 3}
 
 // host is a broker around one partition: it records what it is asked to do.
 type host struct {
+	minISR     int
 	start      model.Offset // of the log when it is opened
 	t          *testing.T
 	p          *Partition
@@ -65,7 +66,7 @@ func (h *host) open(clean bool, hw model.Offset) {
 	o := Options{
 		TP: tp, Self: 1, HighWatermark: hw,
 		Settings: Settings{
-			MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 30, Deletes: true, MinISR: 2, LagTimeMax: 10 * time.Second,
+			MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 30, Deletes: true, LagTimeMax: 10 * time.Second,
 			TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62,
 		},
 		LogOptions: commitlog.Options{FS: fs, Dir: "d/orders-3", Config: cfg, Clean: clean, LogStart: h.start, Now: h.clock},
@@ -84,7 +85,7 @@ func (h *host) open(clean bool, hw model.Offset) {
 func (h *host) clock() time.Time { return h.now }
 
 func newHost(t *testing.T) *host {
-	h := &host{t: t, fs: vfs.NewMem(), now: time.Unix(100_000, 0)}
+	h := &host{t: t, minISR: 2, fs: vfs.NewMem(), now: time.Unix(100_000, 0)}
 	if err := h.fs.MkdirAll("d"); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +102,7 @@ func (h *host) lead(epoch model.LeaderEpoch, isr ...model.BrokerID) {
 	h.t.Helper()
 	err := h.p.BecomeLeader(State{
 		Leader: 1, LeaderEpoch: epoch, PartitionEpoch: model.PartitionEpoch(epoch),
-		Replicas: []model.BrokerID{1, 2, 3}, ISR: isr,
+		Replicas: []model.BrokerID{1, 2, 3}, ISR: isr, MinISR: h.minISR,
 	})
 	if err != nil {
 		h.t.Fatal(err)

@@ -63,7 +63,7 @@ func TestLogStartCauses(t *testing.T) {
 			return h.p.AppendAsFollower(Replicated{Epoch: 1, Offset: 3, LeaderHW: 3, LogStart: 3})
 		},
 		CauseMirror: func(h *host) error {
-			h.noError(h.p.BecomeLeader(State{Leader: 1, LeaderEpoch: 1, PartitionEpoch: 1, Replicas: []model.BrokerID{1, 2, 3},
+			h.noError(h.p.BecomeLeader(State{Leader: 1, MinISR: 2, LeaderEpoch: 1, PartitionEpoch: 1, Replicas: []model.BrokerID{1, 2, 3},
 				ISR: []model.BrokerID{1, 2}, Mirror: MirrorRole{Mirror: "dr", Copies: true}}))
 			return h.p.AdvanceMirrorStart(1, 9) // the high watermark limits it
 		},

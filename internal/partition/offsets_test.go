@@ -106,7 +106,7 @@ func TestDeleteRecordsWaitsForNoRemovedReplica(t *testing.T) {
 	}
 	done := waitsForReplica3(t, h, d)
 	err = h.p.BecomeLeader(State{
-		Leader: 1, LeaderEpoch: 0, PartitionEpoch: 1, Replicas: []model.BrokerID{1, 2}, ISR: []model.BrokerID{1, 2},
+		MinISR: 2, Leader: 1, LeaderEpoch: 0, PartitionEpoch: 1, Replicas: []model.BrokerID{1, 2}, ISR: []model.BrokerID{1, 2},
 	})
 	if h.perform(); err != nil || !*done {
 		t.Fatalf("done=%v after replica 3 was removed: %v", *done, err)

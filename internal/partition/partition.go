@@ -78,7 +78,6 @@ type Settings struct {
 	TimestampAfterMax  int64         // message.timestamp.after.max.ms
 	Codec              record.Codec  // compression.type, if Recompress
 	Recompress         bool          // compression.type is not "producer"
-	MinISR             int           // min.insync.replicas
 	LagTimeMax         time.Duration // replica.lag.time.max.ms
 	FlushOnAck         bool          // acknowledge only what is on disk
 	FlushMessages      int64         // flush.messages; 0: never
@@ -323,11 +322,7 @@ func (p *Partition) UpdateSettings(s Settings) {
 	}
 	if l, ok := p.mu.role.(leading); ok {
 		l.core.SetOwnThrottles(s.ThrottledFollowers)
-		minISR := s.MinISR
-		if p.sealed.Load() { // under a lower minimum, a deposed leader could commit records that a successor from the ELR lacks
-			minISR = max(minISR, l.core.EffectiveMinISR())
-		}
-		p.applyLocked(l.core.Configure(minISR, s.LagTimeMax, s.FlushOnAck, p.now()))
+		p.applyLocked(l.core.Configure(s.LagTimeMax, s.FlushOnAck, p.now()))
 		p.flushBacklogLocked()
 	}
 }

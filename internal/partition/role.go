@@ -40,6 +40,7 @@ type State struct {
 	LeaderEpoch    model.LeaderEpoch
 	PartitionEpoch model.PartitionEpoch
 	Replicas, ISR  []model.BrokerID
+	MinISR         int // min.insync.replicas; only a leader needs it
 	MinRacks       int // effective min.insync.racks
 	// Removing are the replicas that a reassignment takes away, Dead those whose log
 	// directory is offline: they explain, and decide nothing.
@@ -53,7 +54,8 @@ type State struct {
 
 func (s State) assignment() replica.Assignment {
 	return replica.Assignment{
-		Replicas: s.Replicas, ISR: s.ISR, PartitionEpoch: s.PartitionEpoch, Removing: s.Removing, Dead: s.Dead, MinRacks: s.MinRacks,
+		Replicas: s.Replicas, ISR: s.ISR, PartitionEpoch: s.PartitionEpoch, Removing: s.Removing, Dead: s.Dead,
+		MinISR: s.MinISR, MinRacks: s.MinRacks,
 	}
 }
 
@@ -110,7 +112,7 @@ func (p *Partition) BecomeLeader(s State) error {
 	}
 	core, eff := replica.NewLeader(replica.LeaderOptions{
 		Self: p.self, Epoch: s.LeaderEpoch, Assignment: s.assignment(),
-		MinISR: set.MinISR, LagTimeMax: set.LagTimeMax, FlushGate: set.FlushOnAck, Brokers: p.brokers,
+		LagTimeMax: set.LagTimeMax, FlushGate: set.FlushOnAck, Brokers: p.brokers,
 		LogEnd: end, Flushed: p.log.Flushed(), HighWatermark: p.HighWatermark(), Previous: previous,
 	}, p.now())
 	core.SetOwnThrottles(set.ThrottledFollowers)

@@ -83,7 +83,7 @@ func TestSkippedPartitionEpochForgetsPositions(t *testing.T) {
 		h.append(Append{}, "a", "b")
 		h.acked(2, 2)
 		err := h.p.BecomeLeader(State{
-			Leader: 1, LeaderEpoch: 2, PartitionEpoch: pe, Replicas: []model.BrokerID{1, 2}, ISR: []model.BrokerID{1, 2},
+			MinISR: 2, Leader: 1, LeaderEpoch: 2, PartitionEpoch: pe, Replicas: []model.BrokerID{1, 2}, ISR: []model.BrokerID{1, 2},
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -40,7 +40,7 @@ func TestEverythingAtOnce(t *testing.T) {
 			case <-time.After(3 * time.Millisecond):
 			}
 			if err := h.p.BecomeLeader(State{
-				Leader: 1, LeaderEpoch: e, PartitionEpoch: model.PartitionEpoch(e),
+				MinISR: 2, Leader: 1, LeaderEpoch: e, PartitionEpoch: model.PartitionEpoch(e),
 				Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2, 3},
 			}); err != nil {
 				t.Error(err)

@@ -9,7 +9,7 @@ import (
 // leadMirror elects this replica. Broker 2 is the other member of the ISR.
 func (h *host) leadMirror(epoch model.LeaderEpoch, role MirrorRole) {
 	h.t.Helper()
-	h.noError(h.p.BecomeLeader(State{Leader: 1, LeaderEpoch: epoch, PartitionEpoch: model.PartitionEpoch(epoch),
+	h.noError(h.p.BecomeLeader(State{Leader: 1, MinISR: 2, LeaderEpoch: epoch, PartitionEpoch: model.PartitionEpoch(epoch),
 		Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2}, Mirror: role}))
 	h.perform()
 }

@@ -90,7 +90,7 @@ func (r *fakeRemote) Producers(q RemoteRange) ([]byte, error) {
 func newTieredHost(t *testing.T, r *fakeRemote) *host {
 	h := newHost(t)
 	h.change = func(o *Options) {
-		o.Remote, o.Settings.MinISR, o.Settings.Tier = r, 1, TierSettings{Enabled: true, FastFollower: true}
+		o.Remote, h.minISR, o.Settings.Tier = r, 1, TierSettings{Enabled: true, FastFollower: true}
 		o.LogOptions.Config.Tier = commitlog.TierConfig{Enabled: true, LocalRetention: -1, LocalRetentionBytes: 1}
 	}
 	h.open(false, 0)

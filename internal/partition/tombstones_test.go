@@ -25,7 +25,8 @@ func (h *host) noError(err error) {
 
 func newCompactedHost(t *testing.T) *host {
 	h := newHost(t)
-	h.change = func(o *Options) { o.Settings.Compacted, o.Settings.MinISR = true, 1 }
+	h.minISR = 1
+	h.change = func(o *Options) { o.Settings.Compacted = true }
 	h.open(false, 0)
 	return h
 }

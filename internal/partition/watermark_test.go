@@ -20,7 +20,7 @@ func TestISRShrinksWhileAnAppendWaits(t *testing.T) {
 	isr := func(pe model.PartitionEpoch, isr ...model.BrokerID) {
 		t.Helper()
 		err := h.p.BecomeLeader(State{
-			Leader: 1, LeaderEpoch: 1, PartitionEpoch: pe, Replicas: []model.BrokerID{1, 2, 3}, ISR: isr,
+			MinISR: 2, Leader: 1, LeaderEpoch: 1, PartitionEpoch: pe, Replicas: []model.BrokerID{1, 2, 3}, ISR: isr,
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -18,8 +18,8 @@ func (i isolation) BrokerStatus(id model.BrokerID) replica.BrokerStatus {
 }
 
 func leadWith(brokers isolation, minISR int, isr ...model.BrokerID) (*replica.Leader, replica.Effects) {
-	return replica.NewLeader(replica.LeaderOptions{Self: 1, MinISR: minISR, LagTimeMax: 30 * time.Second, Brokers: brokers,
-		Assignment: replica.Assignment{Replicas: []model.BrokerID{1, 2, 3}, ISR: isr}}, time.Unix(1000, 0))
+	return replica.NewLeader(replica.LeaderOptions{Self: 1, LagTimeMax: 30 * time.Second, Brokers: brokers,
+		Assignment: replica.Assignment{MinISR: minISR, Replicas: []model.BrokerID{1, 2, 3}, ISR: isr}}, time.Unix(1000, 0))
 }
 
 func proposed(e replica.Effects) []model.BrokerID {
@@ -72,7 +72,7 @@ func TestEvictedFollowerStaysOutUntilItIsNeeded(t *testing.T) {
 	if eff := fetch(3, 5); l.HighWatermark() != 5 || eff.Propose != nil || eff.JoinWindow != 0 || eff.Round != 200*time.Millisecond {
 		t.Fatalf("high watermark %d, %+v", l.HighWatermark(), eff)
 	}
-	alone := replica.Assignment{Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1}, PartitionEpoch: 2}
+	alone := replica.Assignment{MinISR: l.EffectiveMinISR(), Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1}, PartitionEpoch: 2}
 	l.Appended(6, replica.NoSessions{}, now)
 	fetch(3, 6)
 	if got := proposed(l.Update(alone, now)); !slices.Equal(got, []model.BrokerID{1, 3}) {

@@ -374,7 +374,7 @@ func (w *world) learn(b *box) {
 	if !b.up {
 		return
 	}
-	a := Assignment{Replicas: w.all(), ISR: w.isr, PartitionEpoch: w.pe}
+	a := Assignment{MinISR: 2, Replicas: w.all(), ISR: w.isr, PartitionEpoch: w.pe}
 	end := model.Offset(len(b.log))
 	switch {
 	case w.leader != b.id:
@@ -390,7 +390,7 @@ func (w *world) learn(b *box) {
 		b.follow, b.inFlight = nil, nil
 		var e Effects
 		b.lead, e = NewLeader(LeaderOptions{
-			Self: b.id, Epoch: w.epoch, Assignment: a, MinISR: 2, LagTimeMax: worldLag, Brokers: w,
+			Self: b.id, Epoch: w.epoch, Assignment: a, LagTimeMax: worldLag, Brokers: w,
 			LogEnd: end, Flushed: end, HighWatermark: b.hw, Previous: previous,
 		}, w.now)
 		w.perform(b, e)

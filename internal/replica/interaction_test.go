@@ -207,7 +207,7 @@ func (c *cluster) run(t *testing.T, d *datadriven.TestData) { // flat switch
 		c.metadata(t, d)
 	case "min-isr": // min-isr n=1
 		d.ScanArgs(t, "n", &c.min)
-		c.perform(c.leader.Configure(c.min, c.lag, c.gate, c.now))
+		c.perform(c.leader.Update(replica.Assignment{MinISR: c.min, Replicas: c.replicas, ISR: c.isr, PartitionEpoch: c.pe}, c.now))
 	case "consume": // consume: what a consumer may read at the leader
 		c.p("readable [0, %d), log [0, %d)", c.leader.HighWatermark(), c.leader.LogEnd())
 	case "acks-all": // is an acks=all append admitted?
@@ -241,7 +241,7 @@ func (c *cluster) run(t *testing.T, d *datadriven.TestData) { // flat switch
 		c.replicas = scanIDs(t, d, "ids")
 	case "assignment": // assignment [dead=(3)] [removing=(3)]
 		a := replica.Assignment{
-			Replicas: c.replicas, ISR: c.isr, PartitionEpoch: c.pe, Dead: scanIDs(t, d, "dead"), Removing: scanIDs(t, d, "removing"),
+			MinISR: c.min, Replicas: c.replicas, ISR: c.isr, PartitionEpoch: c.pe, Dead: scanIDs(t, d, "dead"), Removing: scanIDs(t, d, "removing"),
 		}
 		c.perform(c.leader.Update(a, c.now))
 	case "health": // what the leader says of each follower
@@ -312,8 +312,8 @@ func (c *cluster) lead(t *testing.T, d *datadriven.TestData, n *node) {
 	c.at, n.follower = n, nil
 	n.Assign(model.LeaderEpoch(epoch), n.End)
 	l, eff := replica.NewLeader(replica.LeaderOptions{
-		Self: n.id, Epoch: model.LeaderEpoch(epoch), MinISR: c.min, LagTimeMax: c.lag, Brokers: c,
-		Assignment: replica.Assignment{Replicas: c.replicas, ISR: c.isr, PartitionEpoch: c.pe},
+		Self: n.id, Epoch: model.LeaderEpoch(epoch), LagTimeMax: c.lag, Brokers: c,
+		Assignment: replica.Assignment{MinISR: c.min, Replicas: c.replicas, ISR: c.isr, PartitionEpoch: c.pe},
 		LogEnd:     n.End, Flushed: n.End, HighWatermark: n.hw, FlushGate: c.gate, Previous: prev,
 	}, c.now)
 	c.leader = l
@@ -474,7 +474,8 @@ func (c *cluster) metadata(t *testing.T, d *datadriven.TestData) {
 	pe := int(c.pe) + 1
 	d.MaybeScanArgs(t, "pe", &pe)
 	isr := scanIDs(t, d, "isr")
-	c.perform(c.leader.Update(replica.Assignment{Replicas: c.replicas, ISR: isr, PartitionEpoch: model.PartitionEpoch(pe)}, c.now))
+	a := replica.Assignment{MinISR: c.min, Replicas: c.replicas, ISR: isr, PartitionEpoch: model.PartitionEpoch(pe)}
+	c.perform(c.leader.Update(a, c.now))
 	if model.PartitionEpoch(pe) > c.pe {
 		c.pe, c.isr = model.PartitionEpoch(pe), isr
 	}

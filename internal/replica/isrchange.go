@@ -145,20 +145,19 @@ func (l *Leader) Update(a Assignment, now time.Time) Effects {
 	}
 	if a.PartitionEpoch == l.pe {
 		l.removing, l.dead = a.Removing, a.Dead
-		if slices.Equal(a.Replicas, l.replicas) {
+		if slices.Equal(a.Replicas, l.replicas) && a.MinISR == l.minISR {
 			return Effects{}
 		}
-		// The answer to AlterPartition came first and said nothing of the
-		// replicas: it completed a reassignment.
+		// The minimum has changed, or an AlterPartition response came first and completed a reassignment.
 		eff := Effects{Evidence: l.removed(a, now)}
-		l.minRacks = a.MinRacks
+		l.minISR, l.minRacks = a.MinISR, a.MinRacks
 		l.assign(a.Replicas)
 		l.setISR(l.isr)
 		l.advanceHW(&eff, now)
 		return eff
 	}
 	removed := l.removed(a, now)
-	l.minRacks = a.MinRacks
+	l.minISR, l.minRacks = a.MinISR, a.MinRacks
 	l.assign(a.Replicas)
 	l.removing, l.dead = a.Removing, a.Dead
 	for i := range l.followers { // the change may have ended the reason for a rejection, such as a lost directory
@@ -169,10 +168,9 @@ func (l *Leader) Update(a Assignment, now time.Time) Effects {
 	return eff
 }
 
-// Configure takes new values of min.insync.replicas and replica.lag.time.max.ms.
-func (l *Leader) Configure(minISR int, lagMax time.Duration, flushGate bool, now time.Time) Effects {
-	l.minISR, l.lagMax, l.flushGate = minISR, lagMax, flushGate
-	l.setISR(l.isr)
+// Configure takes new values of replica.lag.time.max.ms and the flush gate.
+func (l *Leader) Configure(lagMax time.Duration, flushGate bool, now time.Time) Effects {
+	l.lagMax, l.flushGate = lagMax, flushGate
 	var eff Effects
 	l.advanceHW(&eff, now)
 	return eff

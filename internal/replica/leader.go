@@ -66,6 +66,9 @@ type Assignment struct {
 	Replicas       []model.BrokerID // in order of preference, including those being added or removed
 	ISR            []model.BrokerID
 	PartitionEpoch model.PartitionEpoch
+	// MinISR is min.insync.replicas, from the same metadata image as ISR. With a lower value than the controller had for that ISR,
+	// the leader could commit records that the ELR lacks. The controller therefore raises it only with the partition epoch.
+	MinISR int
 	// MinRacks is the effective min.insync.racks; 0 is the same as 1. The controller changes it only with the partition epoch.
 	MinRacks int
 	// Removing are the replicas that a reassignment takes away, Dead those whose log
@@ -78,7 +81,6 @@ type LeaderOptions struct {
 	Self       model.BrokerID
 	Epoch      model.LeaderEpoch
 	Assignment Assignment
-	MinISR     int           // min.insync.replicas as configured
 	LagTimeMax time.Duration // replica.lag.time.max.ms
 	Brokers    Brokers
 	LogEnd     model.Offset // becomes the start of this leader epoch
@@ -156,7 +158,7 @@ func NewLeader(o LeaderOptions, now time.Time) (*Leader, Effects) {
 	l := &Leader{
 		self: o.Self, epoch: o.Epoch, pe: o.Assignment.PartitionEpoch,
 		epochStart: o.LogEnd, leo: o.LogEnd, flushed: o.Flushed, hw: o.HighWatermark,
-		minISR: o.MinISR, minRacks: o.Assignment.MinRacks, lagMax: o.LagTimeMax, flushGate: o.FlushGate, brokers: o.Brokers,
+		minISR: o.Assignment.MinISR, minRacks: o.Assignment.MinRacks, lagMax: o.LagTimeMax, flushGate: o.FlushGate, brokers: o.Brokers,
 	}
 	if o.Previous != nil { // nobody else has led since: what the followers held, they hold
 		l.followers = o.Previous.followers

@@ -20,12 +20,12 @@ func (s twoSites) BrokerStatus(id model.BrokerID) replica.BrokerStatus {
 }
 
 func stretched(epoch model.PartitionEpoch, minRacks int, isr ...model.BrokerID) replica.Assignment {
-	return replica.Assignment{Replicas: []model.BrokerID{1, 2, 3, 4}, ISR: isr, PartitionEpoch: epoch, MinRacks: minRacks}
+	return replica.Assignment{MinISR: 2, Replicas: []model.BrokerID{1, 2, 3, 4}, ISR: isr, PartitionEpoch: epoch, MinRacks: minRacks}
 }
 
 func TestISRInOneRackCommitsNothing(t *testing.T) {
 	now := time.Unix(1000, 0)
-	l, _ := replica.NewLeader(replica.LeaderOptions{Self: 1, MinISR: 2, LagTimeMax: time.Minute, Brokers: twoSites{},
+	l, _ := replica.NewLeader(replica.LeaderOptions{Self: 1, LagTimeMax: time.Minute, Brokers: twoSites{},
 		Assignment: stretched(1, 2, 1, 2)}, now)
 	want := func(admits bool, hw model.Offset) {
 		t.Helper()
@@ -63,7 +63,7 @@ func TestISRInOneRackCommitsNothing(t *testing.T) {
 func TestLastReplicaOfARackIsNotDroppedEarly(t *testing.T) {
 	now := time.Unix(1000, 0)
 	lead := func(evicted isolation, minRacks int) (*replica.Leader, replica.Effects) {
-		return replica.NewLeader(replica.LeaderOptions{Self: 1, MinISR: 2, LagTimeMax: time.Minute, Brokers: twoSites{evicted},
+		return replica.NewLeader(replica.LeaderOptions{Self: 1, LagTimeMax: time.Minute, Brokers: twoSites{evicted},
 			Assignment: stretched(1, minRacks, 1, 2, 3), LogEnd: 5}, now)
 	}
 	for minRacks, want := range map[int][]model.BrokerID{1: {1, 2}, 2: nil} {

@@ -23,8 +23,8 @@ func (b brokers) BrokerStatus(id model.BrokerID) BrokerStatus {
 func leader(leo, hw model.Offset, minISR int, isr ...model.BrokerID) (*Leader, brokers) {
 	b := brokers{}
 	l, _ := NewLeader(LeaderOptions{
-		Self: 1, Epoch: 4, MinISR: minISR, LagTimeMax: 10 * time.Second, Brokers: b,
-		Assignment: Assignment{Replicas: []model.BrokerID{1, 2, 3}, ISR: isr, PartitionEpoch: 7},
+		Self: 1, Epoch: 4, LagTimeMax: 10 * time.Second, Brokers: b,
+		Assignment: Assignment{MinISR: minISR, Replicas: []model.BrokerID{1, 2, 3}, ISR: isr, PartitionEpoch: 7},
 		LogEnd:     leo, Flushed: leo, HighWatermark: hw,
 	}, t0)
 	return l, b
@@ -155,7 +155,7 @@ func TestRejectedCandidateIsProposedAfterAPartitionChange(t *testing.T) {
 	l, _ := leader(10, 10, 1, 1, 2)
 	fetched(t, l, 3, 10, t0)
 	l.ISRRejected(1, RefusedIneligible, t0)
-	changed := Assignment{Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2}, PartitionEpoch: 100}
+	changed := Assignment{MinISR: 2, Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2}, PartitionEpoch: 100}
 	if e := l.Update(changed, t0.Add(100*time.Millisecond)); e.Propose == nil {
 		t.Error("the candidate is not proposed again")
 	}
@@ -211,8 +211,8 @@ func TestKIP966StrictMinISR(t *testing.T) {
 
 func TestEffectiveMinISRWithOneReplica(t *testing.T) {
 	l, _ := NewLeader(LeaderOptions{
-		Self: 1, Epoch: 0, MinISR: 2, LagTimeMax: time.Second, Brokers: brokers{},
-		Assignment: Assignment{Replicas: []model.BrokerID{1}, ISR: []model.BrokerID{1}},
+		Self: 1, Epoch: 0, LagTimeMax: time.Second, Brokers: brokers{},
+		Assignment: Assignment{MinISR: 2, Replicas: []model.BrokerID{1}, ISR: []model.BrokerID{1}},
 	}, t0)
 	if !l.AdmitsAcksAll() || !l.Appended(3, NoSessions{}, t0).Advanced {
 		t.Fatal("one replica must work under min.insync.replicas=2")
@@ -259,7 +259,7 @@ func TestRepeatedMetadataKeepsTheBooks(t *testing.T) {
 	l, _ := leader(10, 0, 1, 1, 2)
 	fetched(t, l, 2, 10, t0)
 	for range 3 {
-		e := l.Update(Assignment{Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2}, PartitionEpoch: 7}, t0)
+		e := l.Update(Assignment{MinISR: 2, Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2}, PartitionEpoch: 7}, t0)
 		if len(e.Evidence) > 0 || e.Propose != nil {
 			t.Fatalf("%+v", e)
 		}
@@ -327,7 +327,7 @@ func TestMetadataAfterACompletedReassignment(t *testing.T) {
 	l, _ := leader(10, 10, 2, 1, 2)
 	fetched(t, l, 3, 10, t0)
 	l.ISRCommitted(ISRAnswer{Proposal: 1, LeaderEpoch: 4, PartitionEpoch: 8, ISR: []model.BrokerID{1, 3}}, t0)
-	l.Update(Assignment{Replicas: []model.BrokerID{1, 3}, ISR: []model.BrokerID{1, 3}, PartitionEpoch: 8}, t0)
+	l.Update(Assignment{MinISR: 2, Replicas: []model.BrokerID{1, 3}, ISR: []model.BrokerID{1, 3}, PartitionEpoch: 8}, t0)
 	if v := l.Followers(NoSessions{}, t0); len(v) != 1 || v[0].ID != 3 || !v[0].InISR || v[0].LEO != 10 {
 		t.Fatalf("%+v", v)
 	}

@@ -96,7 +96,7 @@ func (b *broker) settings() partition.Settings {
 	return partition.Settings{
 		MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 30, Deletes: true, Compacted: s.Compaction,
 		TimestampBeforeMax: 1<<63 - 1, TimestampAfterMax: 1<<63 - 1,
-		MinISR: s.MinISR, LagTimeMax: dur(s.LagMax), FlushOnAck: s.FlushOnAck,
+		LagTimeMax: dur(s.LagMax), FlushOnAck: s.FlushOnAck,
 		ThrottleLeader: s.Throttle > 0, ThrottleFollower: s.Throttle > 0,
 		Tier: partition.TierSettings{Enabled: s.Tiered && !b.untiered, DeleteOnDisable: b.untiered, Disabling: b.disabling(),
 			FastFollower: s.FastFollowers && !b.disabling()},
@@ -268,7 +268,7 @@ func (b *broker) role(tp model.TopicPartition, id model.TopicID, m *metadata.Par
 	}
 	s := partition.State{
 		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch, Replicas: m.Replicas, ISR: m.ISR,
-		MinRacks: m.MinRacks(b.img.RackRule(id).InForce()),
+		MinISR: b.w.cfg.MinISR, MinRacks: m.MinRacks(b.img.RackRule(id).InForce()),
 	}
 	var err error
 	if m.Leader == self && !h.mayLead(m) {

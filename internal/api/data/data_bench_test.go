@@ -46,7 +46,7 @@ func leadingAloneWith(b testing.TB, fs vfs.FS, o api.Options) string {
 	p, err := partition.Open(partition.Options{
 		TP: tp, TopicID: ordersID, Self: 1, Brokers: n,
 		LogOptions: commitlog.Options{FS: fs, Dir: b.TempDir(), Config: commitlog.DefaultConfig()},
-		Settings:   partition.Settings{MaxBatchBytes: 2 << 20, MinISR: 1, TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62},
+		Settings:   partition.Settings{MaxBatchBytes: 2 << 20, TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62},
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -124,14 +124,14 @@ func (n *dataNode) hostUnder(q partition.Quota, fs vfs.FS, tp model.TopicPartiti
 		TP: tp, TopicID: ordersID, Self: 1, Brokers: n, Quota: q, Acks: &partition.AckStats{},
 		LogOptions: commitlog.Options{FS: fs, Dir: "d/" + tp.String(), Config: commitlog.DefaultConfig()},
 		Settings: partition.Settings{
-			MaxBatchBytes: 1 << 20, Deletes: true, MinISR: 2, LagTimeMax: time.Minute,
+			MaxBatchBytes: 1 << 20, Deletes: true, LagTimeMax: time.Minute,
 			TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62, ThrottleLeader: q != nil,
 		},
 	})
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	if err := p.BecomeLeader(partition.State{Leader: 1, Replicas: []model.BrokerID{1, 2, 3}, ISR: isr}); err != nil {
+	if err := p.BecomeLeader(partition.State{Leader: 1, Replicas: []model.BrokerID{1, 2, 3}, ISR: isr, MinISR: 2}); err != nil {
 		n.t.Fatal(err)
 	}
 	p.Perform(&purgatory.Ready{})

@@ -21,7 +21,7 @@ func (n *dataNode) become(tp model.TopicPartition, leader model.BrokerID, epoch 
 	n.t.Helper()
 	p := n.parts[tp]
 	s := partition.State{
-		Leader: leader, LeaderEpoch: epoch, PartitionEpoch: model.PartitionEpoch(epoch),
+		MinISR: 2, Leader: leader, LeaderEpoch: epoch, PartitionEpoch: model.PartitionEpoch(epoch),
 		Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1, 2},
 	}
 	var err error

@@ -75,7 +75,7 @@ func newTieredNode(t *testing.T, store *fakeStore, count int32, fetchWait time.D
 		cfg.Tier.Enabled = true
 		p, err := partition.Open(partition.Options{TP: tp, TopicID: ordersID, Self: 1, Brokers: n, Remote: store,
 			LogOptions: commitlog.Options{FS: fs, Dir: "d/" + tp.String(), Config: cfg},
-			Settings: partition.Settings{MinISR: 1, TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62,
+			Settings: partition.Settings{TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62,
 				Tier: partition.TierSettings{Enabled: true, FetchWait: fetchWait, ListOffsetsTimeout: time.Minute}}})
 		if err != nil {
 			t.Fatal(err)

@@ -87,7 +87,7 @@ func TestProduceToASingleReplicaDoesNotWait(t *testing.T) {
 	n := newDataNode(t, 1)
 	p := n.parts[model.TopicPartition{Topic: "orders"}]
 	if err := p.BecomeLeader(partition.State{
-		Leader: 1, LeaderEpoch: 1, PartitionEpoch: 1, Replicas: []model.BrokerID{1}, ISR: []model.BrokerID{1},
+		MinISR: 2, Leader: 1, LeaderEpoch: 1, PartitionEpoch: 1, Replicas: []model.BrokerID{1}, ISR: []model.BrokerID{1},
 	}); err != nil {
 		t.Fatal(err)
 	}

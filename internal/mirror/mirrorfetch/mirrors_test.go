@@ -173,7 +173,7 @@ func (b *broker) follow(name string, batches ...record.Batch) *fixture {
 		mirror.TopicConfig: mirror.Encode(mirror.Topic{Mirror: name, State: mirror.Mirroring})}
 	tp, self := model.TopicPartition{Topic: name}, []model.BrokerID{1}
 	var err error
-	f.p, err = partition.Open(partition.Options{TP: tp, Self: 1, Settings: partition.Settings{MinISR: 1}, Producers: b.producers,
+	f.p, err = partition.Open(partition.Options{TP: tp, Self: 1, Producers: b.producers,
 		LogOptions: commitlog.Options{FS: vfs.NewMem(), Dir: "/t-0", Config: commitlog.DefaultConfig()}})
 	if err == nil {
 		err = f.p.BecomeLeader(partition.State{Leader: 1, LeaderEpoch: 100, Replicas: self, ISR: self, Mirror: RoleOf(b.img, tp)})

@@ -65,7 +65,7 @@ func TestTakeoverWaitsForEveryISRMember(t *testing.T) {
 	topic := mirror.Topic{Mirror: "m", State: mirror.Promoting, PromotionEpoch: 9}
 	img.Configs[metadata.Resource{Type: metadata.TopicResource, Name: "t"}] = map[string]string{mirror.TopicConfig: mirror.Encode(topic)}
 	for _, isr := range [][]model.BrokerID{{1}, {1, 2}} {
-		p, err := partition.Open(partition.Options{TP: tp, Self: 1, Brokers: liveBrokers{}, Settings: partition.Settings{MinISR: 1},
+		p, err := partition.Open(partition.Options{TP: tp, Self: 1, Brokers: liveBrokers{},
 			LogOptions: commitlog.Options{FS: vfs.NewMem(), Dir: "/t-0", Config: commitlog.DefaultConfig()}})
 		if err == nil {
 			err = p.BecomeLeader(partition.State{Leader: 1, LeaderEpoch: 9, Replicas: isr, ISR: isr, Mirror: RoleOf(img, tp)})

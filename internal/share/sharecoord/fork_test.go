@@ -25,7 +25,7 @@ func TestResetRefersToTheLogOfItsLeaderEpoch(t *testing.T) {
 			b.img.Topics.ByName[metadata.ShareStateTopic].Partitions = []*metadata.Partition{{Leader: 1}}
 			p, err := partition.Open(partition.Options{TP: model.TopicPartition{Topic: metadata.ShareStateTopic}, Self: 1, Brokers: b,
 				LogOptions: commitlog.Options{FS: vfs.NewMem(), Dir: "d/state", Config: commitlog.DefaultConfig()},
-				Settings: partition.Settings{MinISR: 1, MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 30, LagTimeMax: time.Hour,
+				Settings: partition.Settings{MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 30, LagTimeMax: time.Hour,
 					TimestampBeforeMax: 1 << 62, TimestampAfterMax: 1 << 62}})
 			if self := []model.BrokerID{1}; err == nil {
 				err = p.BecomeLeader(partition.State{Leader: 1, Replicas: self, ISR: self})

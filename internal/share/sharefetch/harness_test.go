@@ -103,7 +103,7 @@ func (b *broker) open(index int32, store partition.RemoteLog) {
 	cfg.Tier.Enabled = store != nil
 	p, err := partition.Open(partition.Options{TP: model.TopicPartition{Topic: "orders", Partition: index}, TopicID: ordersID, Self: 1,
 		Brokers: b, Remote: store, LogOptions: commitlog.Options{FS: vfs.NewMem(), Dir: "d/orders", Config: cfg},
-		Settings: partition.Settings{MinISR: 1, Deletes: true, LagTimeMax: time.Hour, TimestampBeforeMax: 1 << 62,
+		Settings: partition.Settings{Deletes: true, LagTimeMax: time.Hour, TimestampBeforeMax: 1 << 62,
 			TimestampAfterMax: 1 << 62, Tier: partition.TierSettings{Enabled: store != nil}}})
 	b.must(err)
 	b.parts = append(b.parts, p)

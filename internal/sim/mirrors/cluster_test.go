@@ -219,13 +219,13 @@ func (b *broker) apply(index int) {
 		b.p, err = partition.Open(partition.Options{TP: tp, TopicID: t.ID, Self: b.id, Now: w.clock, Brokers: b, Sender: b, Storage: b,
 			Keeper:        b,
 			HighWatermark: b.checkpoint.hw,
-			Settings: partition.Settings{MinISR: w.minISR, LagTimeMax: 1 << 50, Deletes: true, Compacted: w.log.Compact,
+			Settings: partition.Settings{LagTimeMax: 1 << 50, Deletes: true, Compacted: w.log.Compact,
 				TimestampBeforeMax: 1 << 50, TimestampAfterMax: 1 << 50},
 			LogOptions: commitlog.Options{FS: b.fs, Dir: "/t-0", Config: w.log, LogStart: b.checkpoint.start, Now: w.clock}})
 		w.must(err)
 	}
 	s := partition.State{Leader: mp.Leader, LeaderEpoch: mp.LeaderEpoch, PartitionEpoch: mp.PartitionEpoch, Replicas: mp.Replicas,
-		ISR:    mp.ISR,
+		ISR: mp.ISR, MinISR: w.minISR,
 		Mirror: mirrorfetch.RoleOf(img, tp)}
 	if opened || s.LeaderEpoch != b.role.LeaderEpoch {
 		b.role = s

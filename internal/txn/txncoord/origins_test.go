@@ -23,7 +23,7 @@ func TestOriginEndsWithItsTransaction(t *testing.T) {
 	for _, isr := range [][]model.BrokerID{{1}, {1, 2}} { // broker 2 never fetches
 		run(t, func(f *fixture) {
 			p, err := partition.Open(partition.Options{TP: orders[0], Self: 1, Brokers: liveBrokers{},
-				Settings: partition.Settings{MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 20, MinISR: 1, LagTimeMax: time.Minute,
+				Settings: partition.Settings{MaxBatchBytes: 1 << 20, SegmentBytes: 1 << 20, LagTimeMax: time.Minute,
 					TimestampAfterMax: 1 << 40, TimestampBeforeMax: 1 << 60},
 				LogOptions: commitlog.Options{FS: vfs.NewMem(), Dir: "o", Config: commitlog.DefaultConfig()}})
 			if err == nil {
