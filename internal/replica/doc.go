@@ -27,6 +27,8 @@
 //     a joining window, for at most MaxJoinWindow (joinwindow.go).
 //  8. A follower on an isolated broker is evicted and kept out only while the other
 //     members meet the Minimum and satisfy health.Spare (evict.go).
+//  9. A follower's position comes from a fetch in this leader epoch, so no commit
+//     or ISR expansion rests on older evidence.
 //
 // # Ownership
 //

@@ -89,9 +89,9 @@ func (l *Leader) dropping(id model.BrokerID) bool {
 }
 
 // removed is the evidence of the replicas that a reassignment took away.
-func (l *Leader) removed(a Assignment, now time.Time) (out []Evidence) {
-	for i := range l.followers {
-		if f := &l.followers[i]; !slices.Contains(a.Replicas, f.id) {
+func (l *Leader) removed(followers []remoteReplica, a Assignment, now time.Time) (out []Evidence) {
+	for i := range followers {
+		if f := &followers[i]; !slices.Contains(a.Replicas, f.id) {
 			out = append(out, l.evidence(ReasonRemoved, f, now))
 		}
 	}
@@ -149,14 +149,14 @@ func (l *Leader) Update(a Assignment, now time.Time) Effects {
 			return Effects{}
 		}
 		// The minimum has changed, or an AlterPartition response came first and completed a reassignment.
-		eff := Effects{Evidence: l.removed(a, now)}
+		eff := Effects{Evidence: l.removed(l.followers, a, now)}
 		l.minISR, l.minRacks = a.MinISR, a.MinRacks
 		l.assign(a.Replicas)
 		l.setISR(l.isr)
 		l.advanceHW(&eff, now)
 		return eff
 	}
-	removed := l.removed(a, now)
+	removed := l.removed(l.followers, a, now)
 	l.minISR, l.minRacks = a.MinISR, a.MinRacks
 	l.assign(a.Replicas)
 	l.removing, l.dead = a.Removing, a.Dead

@@ -91,8 +91,8 @@ type LeaderOptions struct {
 	// FlushGate makes the leader count for the high watermark with its flushed
 	// offset instead of its LEO.
 	FlushGate bool
-	// Previous is the Leader of this broker's directly preceding leadership, if
-	// it leads again without having followed in between: positions are kept.
+	// Previous is this broker's preceding leadership, if it has not followed in between. It hands on its measurements
+	// of pending acknowledgements, but no follower's position (invariant 9).
 	Previous *Leader
 }
 
@@ -160,12 +160,11 @@ func NewLeader(o LeaderOptions, now time.Time) (*Leader, Effects) {
 		epochStart: o.LogEnd, leo: o.LogEnd, flushed: o.Flushed, hw: o.HighWatermark,
 		minISR: o.Assignment.MinISR, minRacks: o.Assignment.MinRacks, lagMax: o.LagTimeMax, flushGate: o.FlushGate, brokers: o.Brokers,
 	}
-	if o.Previous != nil { // nobody else has led since: what the followers held, they hold
-		l.followers = o.Previous.followers
-		l.proposals = o.Previous.proposals
-		l.pendingAcks = o.Previous.pendingAcks
+	var eff Effects
+	if o.Previous != nil {
+		l.proposals, l.pendingAcks = o.Previous.proposals, o.Previous.pendingAcks
+		eff.Evidence = l.removed(o.Previous.followers, o.Assignment, now)
 	}
-	removed := l.removed(o.Assignment, now)
 	l.assign(o.Assignment.Replicas)
 	l.removing, l.dead = o.Assignment.Removing, o.Assignment.Dead
 	l.setISR(Committed{ISR: slices.Clone(o.Assignment.ISR)})
@@ -173,17 +172,10 @@ func NewLeader(o LeaderOptions, now time.Time) (*Leader, Effects) {
 		f := &l.followers[i]
 		// The grace period: a member may have followed somebody else until now, and
 		// needs the time to find out.
-		f.lastCaughtUp, f.expandNotBefore, f.refusals = time.Time{}, time.Time{}, 0
-		f.joined, f.left = 0, 0
-		f.lastLeft = time.Time{}
-		if f.seen != nil {
-			f.seen.returned = [departuresKept]time.Time{}
-		}
 		if f.committed {
 			f.lastCaughtUp = now
 		}
 	}
-	eff := Effects{Evidence: removed}
 	l.advanceHW(&eff, now)
 	eff.add(l.Evict(now))
 	return l, eff
