@@ -35,6 +35,11 @@ func (c *Core) alterPartition(t *step, from model.BrokerID, r *AlterPartition) A
 	}
 	el := c.eligibility(t.img)
 	if answer.Result = checkProposal(el, where.part(), from, r); answer.Failed() {
+		if answer.Code == IneligibleReplica && hasFencedMember(el, r.ISR) {
+			// The leader now commits without the candidate. A new partition epoch keeps a delayed copy of the request from
+			// being accepted later. Fencing is the only reason that can end without a new partition or broker epoch.
+			t.emit(&metadata.PartitionChangeRecord{TopicID: r.Partition.TopicID, PartitionID: r.Partition.Partition})
+		}
 		return answer
 	}
 	ch := c.newChange(t.img, where)
@@ -110,6 +115,10 @@ func checkEligible(el eligibility, p *metadata.Partition, isr []ISRMember) Resul
 		}
 	}
 	return Result{}
+}
+
+func hasFencedMember(el eligibility, isr []ISRMember) bool {
+	return slices.ContainsFunc(isr, func(m ISRMember) bool { return el.active(m.Broker) == CandidateFenced })
 }
 
 func members(isr []ISRMember) []model.BrokerID {
