@@ -80,14 +80,16 @@ func (c *Core) decideUpdateFeatures(t *step, r *UpdateFeatures) *UpdateFeaturesR
 	if resp.Failed() || r.ValidateOnly {
 		return resp
 	}
+	var minISRs []formerMinISR
+	if enablesELR(t.img, r) {
+		minISRs = c.beginEnablingELR(t)
+	}
 	for _, u := range r.Updates { // kraft.version is the quorum's own, and no record tells it
 		if t.img.Features[u.Name] != u.Level && u.Name != metadata.KRaftVersionFeature {
 			t.emit(&metadata.FeatureLevelRecord{Name: u.Name, Level: u.Level})
 		}
-		if u.Name == metadata.ELRVersionFeature {
-			c.elrEnabled(t, u.Level)
-		}
 	}
+	c.endMinISRChange(t, minISRs)
 	return resp
 }
 
@@ -167,25 +169,4 @@ func checkDowngrade(u FeatureUpdate, now int16) Result {
 	}
 	return fail(InvalidUpdateVersion, "Unsupported metadata.version downgrade from %d to %d. Unsafe metadata downgrade is "+
 		"not supported in this version.", now, u.Level)
-}
-
-// elrEnabled writes the cluster-wide min.insync.replicas that ELR depends on, and
-// takes away those of single brokers.
-func (c *Core) elrEnabled(t *step, level int16) {
-	if level < 1 || t.img.Features[metadata.ELRVersionFeature] >= 1 {
-		return
-	}
-	if len(partitions(t.img, func(p *metadata.Partition) bool { return len(p.ELR)+len(p.LastKnownELR) > 0 })) > 0 {
-		t.emit(&metadata.ClearELRRecord{}) // while ELR was disabled, its members may have crashed or missed commits
-	}
-	all := metadata.Resource{Type: metadata.BrokerResource}
-	if _, ok := t.img.Configs[all][minISRConfig]; !ok {
-		v := c.cfg.minISRDefault()
-		t.emit(configRecord(all, minISRConfig, &v))
-	}
-	for _, r := range slices.SortedFunc(maps.Keys(t.img.Configs), metadata.Resource.Compare) {
-		if r.Type == metadata.BrokerResource && r.Name != "" && has(t.img.Configs[r], minISRConfig) {
-			t.emit(configRecord(r, minISRConfig, nil))
-		}
-	}
 }

@@ -28,11 +28,16 @@ func (c *Core) beginMinISRChange(t *step, r metadata.Resource, old, now map[stri
 	for _, topic := range topics {
 		former = append(former, formerMinISR{topic.ID, c.minISR(t.img, topic.Name)})
 	}
-	if len(former) > 0 { // after a failover between two batches, finishRackChange covers this change too
+	t.markMinISRChange(former)
+	return former
+}
+
+// markMinISRChange makes finishRackChange complete the change after a failover between two of its batches.
+func (t *step) markMinISRChange(former []formerMinISR) {
+	if len(former) > 0 {
 		t.emit(configRecord(placement.Resource, metadata.RackChangeKey, new("true")))
 		t.exempt++
 	}
-	return former
 }
 
 // endMinISRChange raises the partition epoch where the minimum has risen, and clears the ELR where the ISR can now commit.
