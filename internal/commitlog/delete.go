@@ -155,6 +155,9 @@ func (l *Log) dropOldest(n int, start model.Offset) (int, error) {
 		}
 	}
 	if start > l.Start() {
+		if err := l.recordLastDeleted(start); err != nil {
+			return 0, err
+		}
 		l.raiseLogStart(start) // first, or readers would see a remote range
 		l.start.Store(int64(start))
 	}

@@ -5,13 +5,13 @@ import (
 	"tidemark/internal/record"
 )
 
-// LastBatchEpoch reads the leader epoch from the header of the last batch; NoLeaderEpoch if the
-// log is empty. The epoch cache answers only where that batch is quarantined, was removed
-// by compaction or local retention, or has no epoch.
+// LastBatchEpoch reads the leader epoch from the header of the last batch. The epoch cache answers only where that batch
+// is quarantined, was removed by compaction or local retention, or has no epoch. An empty log returns the epoch of its
+// last deleted record, or NoLeaderEpoch.
 func (l *Log) LastBatchEpoch() model.LeaderEpoch {
 	end := l.End()
 	if end <= l.LogStart() {
-		return model.NoLeaderEpoch
+		return l.deletedEpochBefore(end)
 	}
 	if s, err := l.Read(end-1, end, record.HeaderSize, true); err == nil {
 		defer s.Release()

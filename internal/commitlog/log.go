@@ -67,6 +67,7 @@ type Log struct {
 		restartPoints []model.Offset  // restart points whose snapshot isn't at a segment's base, ascending
 		startRecord   startRecord
 		startFile     string // the name of startRecord; empty if it is not stored
+		lastDeleted   lastDeleted
 	}
 }
 

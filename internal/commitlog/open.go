@@ -178,7 +178,7 @@ func (ld *loader) tidy() error {
 				return err
 			}
 			continue
-		case e.Name == ld.mu.startFile:
+		case e.Name == ld.mu.startFile, ld.adoptLastDeleted(e.Name):
 			continue
 		case suffix == swapSuffix: // of a compaction that may have won already: see replace
 			if base, _, ok := parseSegmentName(strings.TrimSuffix(e.Name, swapSuffix)); ok {

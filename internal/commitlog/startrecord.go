@@ -83,8 +83,17 @@ func (l *Log) writeStartRecord(r startRecord) error {
 		l.postdate(l.mu.startFile)
 		return nil
 	}
-	fsys, old := vfs.WithoutReserve(l.fs), l.mu.startFile
-	name, err := r.fileName(), fs.ErrNotExist
+	name, err := l.renameMark(l.mu.startFile, r.fileName())
+	if err == nil {
+		l.mu.startRecord, l.mu.startFile = r, name
+		l.postdate(name)
+	}
+	return err
+}
+
+// renameMark renames an empty file, or creates it if old is empty or missing. On a full disk, it leaves neither and returns "".
+func (l *Log) renameMark(old, name string) (string, error) {
+	fsys, err := vfs.WithoutReserve(l.fs), fs.ErrNotExist
 	if old != "" {
 		err = fsys.Rename(l.file(old), l.file(name))
 	}
@@ -98,11 +107,7 @@ func (l *Log) writeStartRecord(r startRecord) error {
 		}
 		name = ""
 	}
-	if err == nil {
-		l.mu.startRecord, l.mu.startFile = r, name
-		l.postdate(name)
-	}
-	return err
+	return name, err
 }
 
 // recordDeletedBelow precedes a deletion of the oldest segments, and follows a move of the local start to a lower offset.

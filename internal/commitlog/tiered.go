@@ -76,6 +76,9 @@ func (l *Log) raiseLogStart(off model.Offset) {
 
 // shrinkRemoteRange is raiseLogStart for an offset up to the local start.
 func (l *Log) shrinkRemoteRange(off model.Offset) error {
+	if err := l.recordLastDeleted(off); err != nil {
+		return err
+	}
 	ends := l.HasRemoteRange() && off == l.Start()
 	if l.raiseLogStart(off); !ends {
 		return nil
@@ -289,6 +292,9 @@ func (l *Log) StartFromRemote(logStart model.Offset, s RemoteState) error {
 // replaceAll leaves an empty segment at s.End. That segment is created last, and Open discards
 // epochs and snapshots that it finds without one.
 func (l *Log) replaceAll(logStart model.Offset, s RemoteState, remove func([]*segment) error) error {
+	if err := l.forgetLastDeleted(s.End); err != nil {
+		return err
+	}
 	old, unused := l.segments(), l.isUnused()
 	first := newSegment(&l.env, s.End, l.now())
 	first.mem.Store(&memIndex{})

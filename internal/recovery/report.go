@@ -39,8 +39,8 @@ type EpochStart struct {
 
 // Log summarizes one replica's log.
 type Log struct {
-	// LastEpoch is the leader epoch of the last batch, NoLeaderEpoch if the log is empty. The
-	// epoch checkpoint file can name later epochs, whose records a power loss has destroyed.
+	// LastEpoch is the leader epoch of the record before End, or NoLeaderEpoch if an empty log does not know it.
+	// The epoch checkpoint file can name later epochs, whose records a power loss has destroyed.
 	LastEpoch model.LeaderEpoch `json:"lastEpoch"`
 	End       model.Offset      `json:"logEnd"`
 	// HighWatermark is above End if the replica knows that it lost committed records.
