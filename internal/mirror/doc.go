@@ -50,8 +50,8 @@
 // A mirror leader adds no epoch to its cache. It responds to followers and consumers as if its own epoch began at the log end,
 // because either may know a later epoch of the source than it has copied. ListOffsets returns the epoch of the last record.
 //
-// recovery.Best needs no change: the logs of a mirror's replicas are prefixes of one history, except around a truncation, where
-// the later epoch wins. If an election brings back a truncated tail, the next validation finds it. Follower.InDoubt is true
+// recovery.Best needs no change: the logs of a mirror's replicas are prefixes of one history, except around a truncation.
+// If an election brings back a truncated tail, the next validation finds it. Follower.InDoubt is true
 // more often, and only discards records below the leader's log start offset.
 //
 // # Validation

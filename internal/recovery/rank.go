@@ -20,31 +20,38 @@ func LastEligible(p *metadata.Partition, id model.BrokerID) bool {
 	return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) || slices.Contains(p.LastKnownELR, id)
 }
 
-// Best returns the candidate with the highest last epoch, then the highest log end. Ties go
-// to a log without corruption, then to the earlier candidate. There must be at least one.
+// Best returns the anchor, unless another log is proved to contain it and is longer or replaces its corrupt batches.
+// So if the anchor has lost nothing, no committed record is lost. Among several such logs, or without an anchor, the highest
+// last epoch wins, then the highest log end, an intact log, and the earlier candidate. There must be at least one.
 //
 // The epoch alone can mislead, because a Kafka leader commits records of earlier epochs
 // without writing one of its own. Broker 1 appends x in epoch 1. Broker 2 appends y at the
 // same offset in epoch 2 and fails. Broker 1 leads again and commits x. Broker 2 now has the
-// highest epoch, and electing it would truncate x. So a log competes only if it preserves
-// what is left of the longest last eligible replica (invariant 2).
+// highest epoch, and electing it would truncate x.
 func Best(p *metadata.Partition, candidates []Candidate) Candidate {
-	var anchor, best *Candidate
-	for i := range candidates {
-		if c := &candidates[i]; LastEligible(p, c.Broker) && (anchor == nil || c.End > anchor.End) {
-			anchor = c
-		}
-	}
+	anchor := Anchor(p, candidates)
+	var best *Candidate
 	for i := range candidates {
 		c := &candidates[i]
-		competes := anchor == nil || c == anchor || c.extends(anchor.Log) ||
-			// Two last eligible replicas can conflict only above the high watermark.
-			LastEligible(p, c.Broker) && !anchor.empty() && c.LastEpoch > anchor.LastEpoch
+		competes := anchor == nil || c.exceeds(anchor.Log) && c.contains(anchor.Log)
 		if competes && (best == nil || c.beats(best.Log)) {
 			best = c
 		}
 	}
-	return *best
+	return *cmp.Or(best, anchor)
+}
+
+// Anchor returns the longest log of the last eligible replicas, or nil if none has reported. It has every committed record
+// that any of them still has (invariant 2). The last leader wins a tie, because the others may have missed a deletion.
+func Anchor(p *metadata.Partition, candidates []Candidate) (anchor *Candidate) {
+	for i := range candidates {
+		c := &candidates[i]
+		ledLast := slices.Index(p.LastKnownELR, c.Broker) == 0
+		if LastEligible(p, c.Broker) && (anchor == nil || c.End > anchor.End || c.End == anchor.End && ledLast) {
+			anchor = c
+		}
+	}
+	return anchor
 }
 
 // Committed returns the highest high watermark that any candidate knows. It is a lower bound,
@@ -56,23 +63,35 @@ func Committed(candidates []Candidate) (hw model.Offset) {
 	return hw
 }
 
-func (l Log) empty() bool { return l.LastEpoch == model.NoLeaderEpoch }
-
 func (l Log) beats(other Log) bool {
-	order := cmp.Or(cmp.Compare(l.LastEpoch, other.LastEpoch), cmp.Compare(l.End, other.End))
-	return order > 0 || order == 0 && other.Corrupt && !l.Corrupt
+	return l.LastEpoch > other.LastEpoch || l.LastEpoch == other.LastEpoch && l.exceeds(other)
 }
 
-// extends reports whether l continues prefix, as far as the reported epochs show.
-func (l Log) extends(prefix Log) bool {
-	if l.End < prefix.End {
-		return false
-	}
-	for _, e := range slices.Backward(l.Epochs) {
-		if e.Start < prefix.End && !prefix.empty() {
-			// In a copy of a compacted log, an epoch can appear to start later than it did.
-			return e.Epoch == prefix.LastEpoch || l.Compacted && e.Epoch < prefix.LastEpoch
+// exceeds reports whether l is longer than other, or equally long and the only intact one.
+func (l Log) exceeds(other Log) bool {
+	return l.End > other.End || l.End == other.End && other.Corrupt && !l.Corrupt
+}
+
+// contains reports whether l, which is at least as long as anchor, is proved to have the anchor's committed records.
+func (l Log) contains(anchor Log) bool {
+	if epoch := l.epochBefore(anchor.End); epoch != model.NoLeaderEpoch && anchor.LastEpoch != model.NoLeaderEpoch {
+		if epoch == anchor.LastEpoch { // log matching
+			return true
+		}
+		if !l.Compacted { // in a copy of a compacted log, an epoch can appear to start elsewhere
+			return false
 		}
 	}
-	return true
+	// A log has all committed records below its high watermark, unless that predates an unclean election.
+	return l.HighWatermark >= anchor.End && l.LastEpoch >= anchor.LastEpoch
+}
+
+// epochBefore returns the leader epoch of the record before end, or NoLeaderEpoch if the report does not reach back that far.
+func (l Log) epochBefore(end model.Offset) model.LeaderEpoch {
+	for _, e := range slices.Backward(l.Epochs) {
+		if e.Start < end {
+			return e.Epoch
+		}
+	}
+	return model.NoLeaderEpoch
 }

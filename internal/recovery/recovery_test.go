@@ -24,6 +24,8 @@ func logOf(end model.Offset, epochs ...int) Log {
 func TestBest(t *testing.T) {
 	corrupt, compacted := logOf(120, 0, 0), logOf(200, 0, 0, 2, 150)
 	corrupt.Corrupt, compacted.Compacted = true, true
+	committed := func(l Log, hw model.Offset) Log { l.HighWatermark = hw; return l }
+	emptied := Log{End: 10, LastEpoch: 1}
 	for _, c := range []struct {
 		name     string
 		eligible ids
@@ -32,14 +34,24 @@ func TestBest(t *testing.T) {
 	}{
 		{"the longest log, then assignment order", ids{1}, []Log{logOf(60, 0, 0), logOf(120, 0, 0), logOf(120, 0, 0)}, 2},
 		{"epoch before length", nil, []Log{logOf(500, 0, 0), logOf(110, 0, 0, 1, 100)}, 2},
-		{"epoch before length among eligible replicas", ids{1, 2}, []Log{logOf(500, 0, 0), logOf(110, 0, 0, 1, 100)}, 2},
+		{"the longest eligible log is the anchor", ids{2, 1}, []Log{logOf(500, 0, 0), logOf(110, 0, 0, 1, 100)}, 1},
+		{"the anchor wins a tie", ids{2}, []Log{logOf(90, 0, 0), logOf(90, 0, 0)}, 2},
+		{"the last leader wins a tie", ids{2, 1, 3}, []Log{logOf(90, 0, 0), logOf(90), logOf(90, 0, 0)}, 2},
 		{"a later epoch that continues the eligible log", ids{1}, []Log{logOf(100, 0, 0), logOf(110, 0, 0, 1, 100)}, 2},
 		{"a deposed leader's uncommitted epoch", ids{2}, []Log{logOf(150, 1, 0, 2, 100), logOf(101, 1, 0)}, 2},
 		{"a log that skipped the committed epoch", ids{2}, []Log{logOf(200, 0, 0, 3, 150), logOf(110, 0, 0, 2, 100)}, 2},
-		{"compaction hides the start of an epoch", ids{1}, []Log{logOf(110, 0, 0, 2, 100), compacted}, 2},
+		{"compaction proves nothing", ids{1}, []Log{logOf(110, 0, 0, 2, 100), committed(compacted, 109)}, 1},
+		{"a compacted log's high watermark does", ids{1}, []Log{logOf(110, 0, 0, 2, 100), committed(compacted, 110)}, 2},
+		{"too few epochs", ids{1}, []Log{logOf(100, 0, 0), logOf(200, 9, 150)}, 1},
+		{"too few epochs, but committed", ids{1}, []Log{logOf(100, 0, 0), committed(logOf(200, 9, 150), 100)}, 2},
+		{"committed before an unclean election", ids{1}, []Log{logOf(100, 5, 0), committed(logOf(200, 4, 150), 200)}, 1},
+		{"committed between two unclean elections", ids{1}, []Log{logOf(100, 0, 0), committed(logOf(200, 1, 0), 200)}, 1},
 		{"emptied by retention, beside a stale replica", ids{2}, []Log{logOf(10, 0, 0), logOf(1000)}, 2},
-		{"emptied by retention, beside a log that may have later commits", ids{1}, []Log{logOf(10), logOf(19, 0, 0)}, 2},
-		{"emptied by retention, beside two branches", ids{1}, []Log{logOf(10), logOf(19, 1, 0, 2, 5), logOf(15, 1, 0)}, 2},
+		{"emptied, beside a diverged log", ids{1}, []Log{emptied, logOf(19, 0, 0)}, 1},
+		{"emptied, beside two branches", ids{1}, []Log{emptied, logOf(19, 1, 0, 2, 5), logOf(15, 1, 0)}, 3},
+		{"emptied without an epoch", ids{1}, []Log{logOf(10), logOf(19, 0, 0)}, 1},
+		{"emptied without an epoch, beside a committed log", ids{1}, []Log{logOf(10), committed(logOf(19, 0, 0), 10)}, 2},
+		{"a diverged log does not replace a corrupt one", ids{1}, []Log{corrupt, logOf(120, 0, 0, 1, 110)}, 1},
 		{"emptied by a power loss", ids{1}, []Log{logOf(0), logOf(10, 0, 0)}, 2},
 		{"corruption breaks a tie", ids{1}, []Log{corrupt, logOf(120, 0, 0)}, 2},
 	} {
