@@ -61,7 +61,8 @@ func (o outage) partition() *metadata.Partition { return o.img.Topics.ByName["t"
 
 func (o outage) report(id model.BrokerID, end model.Offset, proof recovery.Proof) {
 	o.decide(&BrokerHeartbeat{Broker: id, Epoch: o.epoch(id), MetadataOffset: o.img.Offset, Logs: []recovery.Report{{
-		Partition: o.id(tp("t-0")), LeaderEpoch: o.partition().LeaderEpoch, Dir: soleDir(id), Proof: proof, Log: recovery.Log{End: end},
+		Partition: o.id(tp("t-0")), LeaderEpoch: o.partition().LeaderEpoch, Dir: soleDir(id), Proof: proof,
+		Log: recovery.Log{End: end, Epochs: []recovery.EpochStart{{}}},
 	}}})
 }
 

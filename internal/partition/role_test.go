@@ -57,38 +57,31 @@ func TestNoLeadershipOfThePast(t *testing.T) {
 	}
 }
 
-// Metadata is applied in steps that may cover many records. A leader of epoch 1
-// that hears only of epoch 3 has missed that another replica led in epoch 2, and
-// that its followers may have cut their logs then.
-func TestSkippedLeaderEpochForgetsPositions(t *testing.T) {
-	for epoch, want := range map[model.LeaderEpoch]model.Offset{2: 2, 3: 0} {
-		h := newHost(t)
-		h.lead(1, 1, 2, 3)
-		h.append(Append{}, "a", "b")
-		h.acked(2, 2)
-		h.wantHW(0)
-		h.lead(epoch, 1, 2) // 3 has left: only 2 is waited for
-		h.wantHW(want)
-		h.acked(2, 2)
-		h.wantHW(2)
-	}
+// A follower may have truncated its log since its last fetch in the previous epoch.
+func TestPositionsEndWithTheLeaderEpoch(t *testing.T) {
+	h := newHost(t)
+	h.lead(1, 1, 2, 3)
+	h.append(Append{}, "a", "b")
+	h.acked(2, 2)
+	h.lead(2, 1, 2)
+	h.wantHW(0)
+	h.acked(2, 2)
+	h.wantHW(2)
 }
 
-// A reassignment takes replica 2 away and another brings it back, empty. A leader
-// that hears of both at once must not take 2 for what it was.
-func TestSkippedPartitionEpochForgetsPositions(t *testing.T) {
-	for pe, want := range map[model.PartitionEpoch]model.Offset{2: 2, 3: 0} {
-		h := newHost(t)
-		h.lead(1, 1, 2, 3)
-		h.append(Append{}, "a", "b")
-		h.acked(2, 2)
-		err := h.p.BecomeLeader(State{
-			MinISR: 2, Leader: 1, LeaderEpoch: 2, PartitionEpoch: pe, Replicas: []model.BrokerID{1, 2}, ISR: []model.BrokerID{1, 2},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		h.perform()
-		h.wantHW(want)
+func TestMinISRChangesWithTheISR(t *testing.T) {
+	h := newHost(t)
+	h.minISR = 1
+	h.lead(1, 1, 2)
+	h.append(Append{}, "a")
+	update := func(epoch model.PartitionEpoch, minISR int) {
+		h.noError(h.p.BecomeLeader(State{Leader: 1, LeaderEpoch: 1, PartitionEpoch: epoch, MinISR: minISR,
+			Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1}}))
 	}
+	update(3, 2)
+	h.wantHW(0)
+	update(2, 1) // older metadata
+	h.wantHW(0)
+	update(3, 1)
+	h.wantHW(1)
 }

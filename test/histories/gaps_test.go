@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/journal"
-	"tidemark/internal/ops"
 	"tidemark/test/cluster"
 	"tidemark/test/level"
 	"tidemark/test/virtual"
@@ -72,68 +71,16 @@ func fetchesFromTheStart(r virtual.Request) bool {
 	})
 }
 
-func TestGapELRIsEnabledAgainDuringAnOutage(t *testing.T) {
-	level.Long(t)
-	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t)
-		s.create(2, s.a, s.b)
-		s.wantKnownLoss("committed", func() {
-			s.divergeAndCrash()
-			s.setELRVersion(0, ops.SafeDowngrade)
-			s.setELRVersion(1, ops.Upgrade)
-		})
-	})
-}
-
-func TestGapELRIsEnabledDuringAShrink(t *testing.T) {
-	level.Long(t)
-	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t, "min.insync.replicas=2")
-		s.a.Settings = []string{"min.insync.replicas=1"}
-		s.create(0, s.a, s.b)
-		s.setELRVersion(0, ops.SafeDowngrade)
-		s.setConfig(kmsg.ConfigResourceTypeBroker, "", "min.insync.replicas", nil)
-		s.wantKnownLoss("unreplicated", func() { s.raiseDuringShrink(func() { s.setELRVersion(1, ops.Upgrade) }) })
-	})
-}
-
-func TestGapReassignmentDuringAStalledRepair(t *testing.T) {
+func TestReassignmentDuringAStalledRepair(t *testing.T) {
 	level.Long(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
 		s := newRepairScript(t)
-		s.wantKnownLoss("acknowledged", func() {
+		s.wantNoLoss(func() {
 			s.stallRepair(func() {
 				s.spare.Stop()
 				s.requestReassignment(kadm.AlterPartitionAssignmentsReq{scriptTopic: {0: ids(s.Brokers)}})
 				s.requestReassignment(kadm.AlterPartitionAssignmentsReq{scriptTopic: {0: nil}}) // the cancellation raises the leader epoch
 			})
-		})
-	})
-}
-
-// Broker a learns in one image that it leads again, now alone, and that the minimum is lower.
-func TestGapReelectionDuringAStalledWrite(t *testing.T) {
-	level.Long(t)
-	virtual.Run(t, virtual.Options{Rebuild: true}, func(t *testing.T) {
-		s := newScript(t)
-		s.create(3, s.a, s.b, s.c)
-		s.requestReassignment(kadm.AlterPartitionAssignmentsReq{scriptTopic: {0: {s.c.ID, s.a.ID, s.b.ID}}})
-		s.wantKnownLoss("unreplicated", func() {
-			s.b.Stop()
-			s.write(kgo.LeaderAck(), "unreplicated")
-			late := s.hold(s.a, isMetadataFetch)
-			heal := s.a.Disk.Slow(4 * time.Second)
-			s.write(kgo.NoAck(), "stalled")
-			s.Pass(time.Millisecond)
-			heal()
-			election := kmsg.NewElectLeadersRequest()
-			_, err := election.RequestWith(t.Context(), s.configurer)
-			s.Must(err)
-			s.c.Kill()
-			s.awaitISR(s.a)
-			s.setMinISR(2)
-			late.Release()
-			s.failOver(s.b)
 		})
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"tidemark/test/cluster"
 	"tidemark/test/level"
 	"tidemark/test/virtual"
+	"tidemark/test/wait"
 )
 
 // These are counterexamples to docs/internals/safety.md. In most, broker a has a record that an eligible replica lacks,
@@ -184,6 +185,94 @@ func TestCommitWhileELRIsDisabled(t *testing.T) {
 	})
 }
 
+func TestELRIsEnabledAgainDuringAnOutage(t *testing.T) {
+	level.Long(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t)
+		s.create(2, s.a, s.b)
+		s.wantNoLoss(func() {
+			s.divergeAndCrash()
+			s.setELRVersion(0, ops.SafeDowngrade)
+			s.setELRVersion(1, ops.Upgrade)
+		})
+	})
+}
+
+func TestELRIsEnabledDuringAShrink(t *testing.T) {
+	level.Long(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t, "min.insync.replicas=2")
+		s.a.Settings = []string{"min.insync.replicas=1"}
+		s.create(0, s.a, s.b)
+		s.setELRVersion(0, ops.SafeDowngrade)
+		s.setConfig(kmsg.ConfigResourceTypeBroker, "", "min.insync.replicas", nil)
+		s.wantNoLoss(func() { s.raiseDuringShrink(func() { s.setELRVersion(1, ops.Upgrade) }) })
+	})
+}
+
+// Broker a learns in one image that it leads again, now alone, and that the minimum is lower.
+func TestReelectionDuringAStalledWrite(t *testing.T) {
+	level.Long(t)
+	virtual.Run(t, virtual.Options{Rebuild: true}, func(t *testing.T) {
+		s := newScript(t)
+		s.create(3, s.a, s.b, s.c)
+		s.requestReassignment(kadm.AlterPartitionAssignmentsReq{scriptTopic: {0: {s.c.ID, s.a.ID, s.b.ID}}})
+		s.wantNoLoss(func() {
+			s.b.Stop()
+			s.write(kgo.LeaderAck(), "unreplicated")
+			late := s.hold(s.a, isMetadataFetch)
+			heal := s.a.Disk.Slow(4 * time.Second)
+			s.write(kgo.NoAck(), "stalled")
+			s.Pass(time.Millisecond)
+			heal()
+			election := kmsg.NewElectLeadersRequest()
+			_, err := election.RequestWith(t.Context(), s.configurer)
+			s.Must(err)
+			s.c.Kill()
+			s.awaitISR(s.a)
+			s.setMinISR(2)
+			late.Release()
+			s.failOver(s.b)
+		})
+	})
+}
+
+// A reassignment replaces broker a with b. The proposal to add b is delayed, and b is fenced for a while.
+// The retry is rejected, so the leader commits without b. The first request then arrives.
+func TestDelayedProposalArrivesAfterItsRejection(t *testing.T) {
+	level.Integration(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := newScript(t)
+		s.create(2, s.a, s.c)
+		s.wantNoLoss(func() {
+			proposal := s.Network.Hold(s.a.Host, onlyFirst(hasKey(kmsg.AlterPartition)))
+			copying := s.Network.Hold(s.b.Host, isReplicaFetch) // stands for a copy that takes some seconds
+			s.requestReassignment(kadm.AlterPartitionAssignmentsReq{scriptTopic: {0: {s.b.ID, s.c.ID}}})
+			wait.Until(t, virtual.Patience, "the first fetch", copying.Caught)
+			healControllers := s.separate([]*virtual.Node{s.b}, s.Controllers, false)
+			s.Pass(5500 * time.Millisecond) // its session expires between the proposal and the retry
+			copying.Release()
+			wait.Until(t, virtual.Patience, "the proposal", proposal.Caught)
+			healBrokers := s.separate([]*virtual.Node{s.b}, []*virtual.Node{s.a, s.c, s.spare}, true)
+			s.Pass(45 * time.Second)
+			s.write(kgo.AllISRAcks(), "acknowledged")
+			s.Pass(20 * time.Second)
+			healControllers()
+			s.Await("the return of broker b", func(ctx context.Context) error {
+				m, err := s.admin.BrokerMetadata(ctx)
+				if err == nil && len(m.Brokers) < len(s.Brokers) {
+					err = errors.New("it is fenced")
+				}
+				return err
+			})
+			proposal.Release()
+			s.Pass(2 * time.Second)
+			healBrokers()
+			s.Pass(time.Minute)
+		})
+	})
+}
+
 // divergeAndCrash takes the partition offline. Broker a has a committed record, and b another one in a later epoch.
 func (s *script) divergeAndCrash() {
 	fetches := s.hold(s.b, isReplicaFetch)
@@ -211,32 +300,6 @@ func TestDivergedLogHasTheHighestEpoch(t *testing.T) {
 		s := newScript(t)
 		s.create(2, s.a, s.b)
 		s.wantNoLoss(s.divergeAndCrash)
-	})
-}
-
-// A documented limit: broker b has deleted all its records, so the reports do not show that a's log has diverged.
-func TestDivergedLogWinsOverAnEmptyLog(t *testing.T) {
-	level.Long(t)
-	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t)
-		s.create(1, s.a, s.b)
-		s.write(kgo.AllISRAcks(), "first")
-		s.settle()
-		fetches := s.hold(s.b, isReplicaFetch)
-		s.write(kgo.LeaderAck(), "diverged", "uncommitted")
-		s.a.Kill()
-		fetches.Release()
-		s.awaitISR(s.b)
-		s.write(kgo.AllISRAcks(), "committed")
-		deleted, err := s.admin.DeleteRecords(t.Context(), kadm.Offsets{scriptTopic: {0: {Topic: scriptTopic, At: 2}}})
-		s.Must(errors.Join(err, deleted.Error()))
-		s.Pass(2 * time.Minute) // the log start offset is checkpointed
-		s.b.Kill()
-		s.awaitISR()
-		s.Start()
-		s.awaitISR(s.a, s.b)
-		s.write(kgo.AllISRAcks(), "last")
-		s.wantRecords("first", "diverged", "uncommitted", "last")
 	})
 }
 

@@ -1,0 +1,45 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+)
+
+func (s sites) setELR(enabled bool) {
+	update := FeatureUpdate{Name: metadata.ELRVersionFeature, Type: FeatureSafeDowngrade}
+	if enabled {
+		update.Level, update.Type = 1, FeatureUpgrade
+	}
+	s.want(s.decide(&UpdateFeatures{Updates: []FeatureUpdate{update}}).(*UpdateFeaturesResponse).Result, "")
+}
+
+func TestEnablingELRFencesProposals(t *testing.T) {
+	s := newSites(t, "--")
+	s.want(s.topic("t", "", 1, 2), "")
+	s.setELR(false)
+	stale := *s.part("t")
+	s.setELR(true)
+	if !s.propose("t", &stale, 1).Failed() || rackChangeUnfinished(s.img) {
+		t.Errorf("partition %+v, configs %v", s.part("t"), s.img.ClusterConfigs())
+	}
+}
+
+func TestEnablingELRDistrustsItsFormerMembers(t *testing.T) {
+	s := newSites(t, "---")
+	s.want(s.topic("offline", "", 1, 2), "")
+	s.want(s.topic("online", "", 3, 2), "")
+	s.lose(2, 1)
+	s.is("online", "isr=[3] elr=[2] racks=1")
+	s.setELR(false)
+	s.setELR(true)
+	s.is("online", "isr=[3] elr=[] racks=1")
+	s.is("offline", "isr=[] elr=[] racks=1")
+	for topic, want := range map[string][]model.BrokerID{"online": nil, "offline": {1, 2}} {
+		if got := s.part(topic).LastKnownELR; !slices.Equal(got, want) {
+			t.Errorf("%s: last known ELR %v, want %v", topic, got, want)
+		}
+	}
+}
