@@ -54,6 +54,7 @@
 //	                          i64 end, i32 leader epoch at end-1, u32 entries, u32 CRC-32C} (txnsums.go)
 //	tidemark.start            copy of the epochs and producers at the start of a tiered log (startsnapshot.go)
 //	tidemark.logstart.*.deleted   empty; its name accounts for the log start offset (startrecord.go)
+//	tidemark.lastepoch.*.deleted  empty; its name has the epoch of the last deleted record (lastdeleted.go)
 //	tidemark.segments.deleted     u32 CRC-32C, u8 2, then {i64 NNN, i64 size} of the closed segments (segmentlist.go)
 //	tidemark.skip-FROM-TO     empty; an operator has given these offsets up (removedbetween.go)
 //	before-rebuild/           the previous segments while the replica is rebuilt (oldlog.go)
