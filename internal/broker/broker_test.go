@@ -480,7 +480,8 @@ func TestEffectiveConfiguration(t *testing.T) {
 				t.Errorf("after %+v: retention %s, want %s", c.rec, got, c.want)
 			}
 		}
-		if s := p.Settings(); n.resolve(n.Image(), p.TP()).minISR != 2 || s.FlushOnAck || !s.Deletes || s.Compacted || s.MaxBatchBytes != 1048588 {
+		minISR := n.resolve(n.Image(), p.TP()).minISR
+		if s := p.Settings(); minISR != 2 || s.FlushOnAck || !s.Deletes || s.Compacted || s.MaxBatchBytes != 1048588 {
 			t.Errorf("settings %+v", s)
 		}
 		n.apply(t, false, conf(metadata.TopicResource, "a", "flush.messages", "1"),

@@ -35,7 +35,7 @@ var derived = map[string]string{"local.retention.ms=-2": "604800000", "local.ret
 
 // usedByReplica returns a replica's configs in the units and the notation of DescribeConfigs.
 func usedByReplica(img *metadata.Image, static map[string]string) map[string]any {
-	log, s, unclean := broker.ReplicaConfig(img, "t", static)
+	log, s, unclean, minISR := broker.ReplicaConfig(img, "t", static)
 	ms := func(d time.Duration) int64 {
 		if d == math.MaxInt64 || d == -1 { // never
 			return int64(d)
@@ -66,7 +66,7 @@ func usedByReplica(img *metadata.Image, static map[string]string) map[string]any
 		"message.timestamp.type":          map[bool]string{false: "CreateTime", true: "LogAppendTime"}[s.LogAppendTime],
 		"min.cleanable.dirty.ratio":       log.MinCleanableRatio,
 		"min.compaction.lag.ms":           ms(log.MinCompactionLag),
-		"min.insync.replicas":             s.MinISR,
+		"min.insync.replicas":             minISR,
 		"preallocate":                     log.Preallocate,
 		"remote.copy.lag.bytes":           s.Tier.CopyLagBytes,
 		"remote.copy.lag.ms":              ms(s.Tier.CopyLag),

@@ -72,7 +72,8 @@ func TestEvictedFollowerStaysOutUntilItIsNeeded(t *testing.T) {
 	if eff := fetch(3, 5); l.HighWatermark() != 5 || eff.Propose != nil || eff.JoinWindow != 0 || eff.Round != 200*time.Millisecond {
 		t.Fatalf("high watermark %d, %+v", l.HighWatermark(), eff)
 	}
-	alone := replica.Assignment{MinISR: l.EffectiveMinISR(), Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1}, PartitionEpoch: 2}
+	alone := replica.Assignment{MinISR: l.EffectiveMinISR(),
+		Replicas: []model.BrokerID{1, 2, 3}, ISR: []model.BrokerID{1}, PartitionEpoch: 2}
 	l.Appended(6, replica.NoSessions{}, now)
 	fetch(3, 6)
 	if got := proposed(l.Update(alone, now)); !slices.Equal(got, []model.BrokerID{1, 3}) {

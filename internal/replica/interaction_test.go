@@ -241,7 +241,8 @@ func (c *cluster) run(t *testing.T, d *datadriven.TestData) { // flat switch
 		c.replicas = scanIDs(t, d, "ids")
 	case "assignment": // assignment [dead=(3)] [removing=(3)]
 		a := replica.Assignment{
-			MinISR: c.min, Replicas: c.replicas, ISR: c.isr, PartitionEpoch: c.pe, Dead: scanIDs(t, d, "dead"), Removing: scanIDs(t, d, "removing"),
+			MinISR: c.min, Replicas: c.replicas, ISR: c.isr, PartitionEpoch: c.pe,
+			Dead: scanIDs(t, d, "dead"), Removing: scanIDs(t, d, "removing"),
 		}
 		c.perform(c.leader.Update(a, c.now))
 	case "health": // what the leader says of each follower
