@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/audit"
 	"tidemark/internal/controller"
 	"tidemark/internal/mirror"
+	"tidemark/internal/model"
 	"tidemark/internal/tier"
 	"tidemark/internal/wire"
 
@@ -27,6 +28,7 @@ var extensions = []struct {
 	{wire.KeyAlterPartitionReassignments, wire.TagMirror, "Mirror", (*description).describeMirror},
 	{wire.KeyAlterPartitionReassignments, wire.TagRecreate, "RecreatePartitions", (*description).describeRecreation},
 	{wire.KeyAlterReplicaLogDirs, wire.TagRestoreReplicas, "RestoreReplicas", (*description).describeRestore},
+	{wire.KeyAlterReplicaLogDirs, wire.TagGiveUp, "GiveUpRecords", (*description).describeGiveUp},
 	{wire.KeyUpdateFeatures, wire.TagMetadataRepair, "RepairMetadata", (*description).describeRepair},
 }
 
@@ -153,5 +155,20 @@ func (d *description) describeRepair(request, _ []byte) error {
 	}
 	entries := listed(req.Remove, func(id string) string { return id })
 	d.addWith(audit.Record{ResourceType: audit.Cluster, Detail: "remove entries " + entries}, d.whole)
+	return nil
+}
+
+func (d *description) describeGiveUp(request, response []byte) error {
+	var req model.GiveUp
+	if err := json.Unmarshal(request, &req); err != nil || len(req.Confirmed) == 0 {
+		return err
+	}
+	o := d.whole
+	var resp model.GiveUpResult
+	if json.Unmarshal(response, &resp) == nil {
+		o = outcomeOfText(resp.Error)
+	}
+	offsets := listed(req.Confirmed, func(r model.OffsetRange) string { return fmt.Sprintf("%d to %d", r.From, r.To-1) })
+	d.addWith(onTopic(d.topicName("", req.TopicID), fmt.Sprintf("partition %d, offsets %s", req.Partition, offsets)), o)
 	return nil
 }

@@ -85,6 +85,7 @@ var permissionTable = []RequiredPermission{
 	{wire.KeyListOffsets, AnyListener, acl.Describe, acl.Topic, 0, "Topics.Topic", DenyEach, topicDenied},
 	{wire.KeyDeleteRecords, AnyListener, acl.Delete, acl.Topic, 0, "Topics.Topic", DenyEach, topicDenied},
 	{wire.KeyOffsetForLeaderEpoch, AnyListener, acl.Describe, acl.Topic, acl.ClusterAction, "Topics.Topic", DenyEach, topicDenied},
+	{wire.KeyOffsetForLeaderEpoch, AnyListener, acl.ClusterAction, acl.Cluster, 0, "", DenyAll, topicDenied}, // with wire.TagRangeRead
 	{wire.KeyDescribeProducers, AnyListener, acl.Read, acl.Topic, 0, "Topics.Topic", DenyEach, topicDenied},
 	{wire.KeyDescribeTransactions, AnyListener, acl.Describe, acl.TransactionalID, 0, "TransactionalIDs", DenyEach, transactionalDenied},
 	{wire.KeyDescribeTransactions, AnyListener, acl.Describe, acl.Topic, 0, "", OmitEntry, nil},

@@ -33,6 +33,8 @@ type Fetchers interface {
 	Resume([]model.TopicPartition)
 	// CheckSource returns an error if the leader cannot serve the offsets [from, to).
 	CheckSource(ctx context.Context, a fetcher.Assignment, from, to model.Offset) error
+	// RangeReader reads from the replica of a topic at an address.
+	RangeReader(addr, topic string) fetcher.RangeReader
 	// Resize changes the number of loops per leader.
 	Resize(n int) error
 	Close()

@@ -247,3 +247,13 @@ func (n *node) role(t *testing.T, tp model.TopicPartition) string {
 	}
 	return p.State().Role
 }
+
+func (s *story) RangeReader(string, string) fetcher.RangeReader { return unreachableReplica{} }
+
+type unreachableReplica struct{}
+
+func (unreachableReplica) Close() {}
+
+func (unreachableReplica) Read(context.Context, model.RangeRead) (model.RangeData, error) {
+	return model.RangeData{}, context.DeadlineExceeded
+}

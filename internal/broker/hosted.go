@@ -25,6 +25,9 @@ type hosted struct {
 	// untiered keeps a follower from fetching until dropRemoteRanges has decided on its remote range. Guarded by apply.
 	untiered bool
 
+	patching chan struct{} // holds a token during withSources
+	givingUp atomic.Pointer[giveUpJob]
+
 	fetchWrite sync.Mutex   // held while a fetcher writes or flushes the log
 	nextEpoch  atomic.Int32 // fetchers of earlier leader epochs begin no write
 }
@@ -66,7 +69,7 @@ func (b *Broker) options(tp model.TopicPartition, id model.TopicID, img *metadat
 
 // host takes up a replica whose log was opened. The caller holds apply.
 func (b *Broker) host(r *logdir.Replica, mp *metadata.Partition, img *metadata.Image) {
-	h := &hosted{Replica: r, unsafe: b.resolve(img, r.P.TP()).unclean, leads: model.NoLeaderEpoch}
+	h := &hosted{Replica: r, unsafe: b.resolve(img, r.P.TP()).unclean, leads: model.NoLeaderEpoch, patching: make(chan struct{}, 1)}
 	h.recovery = recovery.Open(recovery.Startup{
 		Self: b.cfg.Self, CleanShutdown: b.startedClean(), FlushedOnAck: b.proofs.listed(h), MissingUpTo: h.MissingUpTo(),
 	})

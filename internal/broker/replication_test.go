@@ -87,6 +87,14 @@ func (c *cable) read(r peer.ReplicaFetch, p *peer.ReplicaFetchPartition, acknowl
 	return fp, len(fp.Records) > 0
 }
 
+func (c *cable) ReadRange(_ context.Context, _ model.BrokerID, r model.RangeRead) (model.RangeData, error) {
+	p, err := c.to.PartitionByID(model.TopicIDPartition{TopicID: r.TopicID, Partition: r.Partition})
+	if err != nil {
+		return model.RangeData{}, err
+	}
+	return p.ReadRange(r.Epoch, r.OffsetRange)
+}
+
 func (c *cable) ListOffsets(_ context.Context, _ model.BrokerID, queries []peer.OffsetQuery,
 	at int64) (map[model.TopicPartition]peer.ListedOffset, error) {
 	listed := map[model.TopicPartition]peer.ListedOffset{}

@@ -16,11 +16,16 @@ func (o cleanOutput) last() *cleanWriter { return o[len(o)-1] }
 
 // add writes what compaction keeps of a batch.
 func (o *cleanOutput) add(b record.Batch) error {
-	w := o.last()
-	kept, err := w.filter(b)
+	kept, err := o.last().filter(b)
 	if err != nil || kept == nil {
 		return err
 	}
+	return o.put(kept)
+}
+
+// put writes a batch, in a new segment if necessary.
+func (o *cleanOutput) put(kept record.Batch) (err error) {
+	w := o.last()
 	switch size := w.size(); {
 	case kept.LastOffset()-w.s.base > maxIndexedOffset: // such an original is alone in its group
 		err = o.split(kept.BaseOffset())

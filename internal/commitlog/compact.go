@@ -76,6 +76,7 @@ type compaction struct {
 	producers map[model.ProducerID]ProducerTail
 	recent    map[model.ProducerID]model.Offset // last offset that each of them has below end, if it is dirty
 	epoch     model.LeaderEpoch                 // the largest of the batches rewritten so far, at least 0
+	patch     bool                              // it only writes the segments of a Patch
 	rep       CompactReport
 	owed      int // bytes that the throttle and Progress haven't heard of
 }
@@ -316,6 +317,9 @@ func (c *compaction) scan(s *segment, pos int64, fn func(record.Batch) error) (e
 // ends the compaction if it shall stop.
 func (c *compaction) pay(n int) error {
 	const step = 1 << 20
+	if !c.patch && c.l.Patching() {
+		return ErrInterrupted
+	}
 	if c.owed += n; c.owed < step && !c.stopped() {
 		return nil
 	}

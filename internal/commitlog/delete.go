@@ -365,6 +365,7 @@ func (l *Log) stopCompaction() (release func()) {
 }
 
 func (l *Log) closeFiles() error {
+	l.RecordDamage()
 	if err := l.SaveSegmentList(); err != nil {
 		return err
 	}

@@ -57,6 +57,8 @@
 //	tidemark.lastepoch.*.deleted  empty; its name has the epoch of the last deleted record (lastdeleted.go)
 //	tidemark.segments.deleted     u32 CRC-32C, u8 2, then {i64 NNN, i64 size} of the closed segments (segmentlist.go)
 //	tidemark.skip-FROM-TO     empty; an operator has given these offsets up (removedbetween.go)
+//	tidemark.damaged          text: the base offsets of the segments that Open verifies (damagerecord.go)
+//	tidemark.repair.N.deleted     batches that a Patch has copied (patchstaging.go)
 //	before-rebuild/           the previous segments while the replica is rebuilt (oldlog.go)
 //	before-repair-END/        the segments that a repair has truncated, until they are refetched (prerepair.go)
 //	*.deleted *.cleaned *.swap *.tmp   on their way; finished or removed by Open

@@ -43,6 +43,9 @@ type Log struct {
 	segmentList  segmentList
 	skipped      []Hole // set by Open: see skipFormat
 
+	damageRecord atomic.Value // the string in the file damageRecordName
+	patching     atomic.Bool  // see Patch
+
 	snapshotMu sync.Mutex // a leaf; held while a producer snapshot is incomplete
 
 	// In the order in which they are taken, mu last.

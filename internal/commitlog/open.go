@@ -107,6 +107,9 @@ func (ld *loader) load() error {
 	if err := ld.findRemovedSegments(); err != nil {
 		return err
 	}
+	if err := ld.verifyRecordedDamage(); err != nil {
+		return err
+	}
 	if err := ld.secureStartSnapshot(); err != nil {
 		return err
 	}

@@ -34,6 +34,11 @@ func (l *Log) replace(c *compaction, group []*segment, out cleanOutput) error {
 		out.discard()
 		return err
 	}
+	return l.swapIn(group, out)
+}
+
+// swapIn performs the renames of replace. The caller holds compactMu and layoutMu.
+func (l *Log) swapIn(group []*segment, out cleanOutput) error {
 	for i, w := range slices.Backward(out) {
 		err := w.renameToSwap()
 		if err == nil && i > 0 { // the first must not become durable without the others
@@ -104,7 +109,7 @@ func (l *Log) swapFiles(group, cleaned []*segment) error {
 	end := l.upperOf(v, floorSegment(v, cleaned[len(cleaned)-1].base), l.End())
 	for i, g := range group {
 		// Later passes would fill the limit with copies of the same records.
-		if upper := l.upperOf(group, i, end); upper > l.FirstDirty() {
+		if upper := l.upperOf(group, i, end); upper > l.FirstDirty() && len(g.damaged()) == 0 {
 			if err := l.keep(g, upper); err != nil {
 				return err
 			}

@@ -19,6 +19,8 @@ type abortScan struct {
 	s    *segment
 	open *openTxns
 	from resumeAt
+	// observe also receives each batch. It may be nil.
+	observe func(record.Batch)
 
 	want []AbortedTxn
 	// aborts holds every abort marker, including those of transactions without records in the log.
@@ -112,6 +114,9 @@ func (c *abortScan) advance(x extent) error {
 }
 
 func (c *abortScan) add(b record.Batch) {
+	if c.observe != nil {
+		c.observe(b)
+	}
 	c.want = append(c.want, c.open.add(b)...)
 	if !b.Control() {
 		return

@@ -22,8 +22,8 @@ func (q *inquiry) removedSegments(n *report.Node, failed map[model.TopicPartitio
 		if r := failed[p.TP]; r != nil && r.SkipFile != "" && f.Severity != Critical {
 			example = r
 			f.Advice = "While this replica leads, consumers, new replicas and coordinators stop at these offsets. Its repair needs " +
-				"an in-sync replica that has them. If none has, restore the files and restart the broker. To give the records up " +
-				"instead, create the empty file " + r.SkipFile + " before that restart."
+				"another replica that has them. If none has, restore the files and restart the broker."
+			q.offerGiveUp(&f, p.TP)
 			if p.Leader == n.ID {
 				f.Severity = Critical
 			}
@@ -68,10 +68,9 @@ func (q *inquiry) checkCorruptReplicas(n *report.Node) {
 	f := draft{Code: CodeRecordsDamaged, Severity: severity, Culprit: brokerCulprit(n.ID),
 		Sentence: fmt.Sprintf("Broker %s has corrupt records in %s (%s: offsets %d to %d)", q.brokerLabel(n.ID),
 			count(len(affected), "replica", "replicas"), example, corrupt[example].From, corrupt[example].To-1),
-		Advice: "Reads from this replica stop at these offsets. Its repair needs an in-sync replica that has them. " +
-			"If none has, restore the file and restart the broker, or move the consumers past them. In that case, this finding " +
-			"stays until those records expire or are deleted. Check the broker's disk.",
-		Command: "tidemark durability " + legible.ShellWord(example.Topic) + " " + q.bootstrap()}
+		Advice: "Reads from this replica stop at these offsets. Its repair needs another replica that has them. " +
+			"If none has, restore the file and restart the broker. Check the broker's disk."}
+	q.offerGiveUp(&f, example)
 	adviseOnRepair(&f, n, example)
 	q.add(f, nil)
 }

@@ -32,7 +32,8 @@ func checkCoordinatorLoads(q *inquiry) {
 					q.brokerLabel(n.ID), count(len(failed), "partition", "partitions"), c.topic, c.clients, first.Partition, first.Reason),
 				Evidence: map[string]any{"error": first.Reason, "attempts": first.Attempts},
 				Advice: "The broker keeps retrying. If the error persists, check its disk, and move the partition's leadership " +
-					"to another replica. If a newer release wrote the record, upgrade this broker."}
+					"to another replica. If a newer release wrote the record, upgrade this broker. " +
+					"If records are corrupt or removed, follow the finding about them."}
 			q.add(f, nil)
 		}
 	}

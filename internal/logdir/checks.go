@@ -87,18 +87,19 @@ func (c *checks) run() {
 	}
 }
 
-// checkpointDamage moves the recovery point beyond the known corruption. Otherwise, recovery after a crash would take it for
+// checkpointDamage records the known corruption, and moves the recovery point beyond it. Otherwise, recovery would take it for
 // a torn write, and truncate the intact records that follow.
 func (r *Replica) checkpointDamage() {
 	log := r.P.Log()
 	recent := func(d commitlog.Damage) bool { return int64(d.Next) >= r.recorded.Load() }
-	if !slices.ContainsFunc(log.Damages(), recent) || r.checkpointing.Swap(true) {
+	if !slices.ContainsFunc(log.Damages(), recent) && log.DamageRecorded() || r.checkpointing.Swap(true) {
 		return
 	}
 	done := make(chan struct{})
 	r.Dir().ds.tasks.Go(func() {
 		defer close(done)
 		defer r.checkpointing.Store(false)
+		log.RecordDamage()
 		if r.Flush(log.End()) == nil { // the flush reports its own failure
 			r.Dir().writeRecoveryPoints()
 		}

@@ -178,7 +178,7 @@ func (c *cleaners) dirtyRatio(r *Replica) (ratio float64, needed bool) {
 	if r.Dir().offline.Load() || !r.P.Log().Config().Compact || r.Dir().space.Take(0) != nil || r.isMoving() || !c.idle(r) {
 		return 0, false
 	}
-	if _, removed := r.P.Log().RemovedAtOpen(); removed { // a failure would suspend compaction beyond the repair
+	if _, removed := r.P.Log().RemovedAtOpen(); removed || r.P.Log().Patching() { // a failure would suspend compaction beyond the repair
 		return 0, false
 	}
 	st, err := r.P.Log().Dirty(r.P.Compactable(), c.ds.cfg.TrustedNow())

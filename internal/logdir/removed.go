@@ -119,6 +119,7 @@ func (r *Replica) finishAudit() {
 		r.renewStartEvidence()
 	}
 	r.saveSegmentList()
+	r.P.Log().RecordDamage()
 }
 
 func (r *Replica) saveSegmentList() {

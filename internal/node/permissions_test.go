@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
 	"tidemark/internal/api/apitest"
+	"tidemark/internal/model"
 	"tidemark/internal/peer"
 	"tidemark/internal/wire"
 
@@ -39,6 +40,10 @@ func TestEveryAPIAnswersForEachResource(t *testing.T) {
 		if n.NameField == "" && (n.Key == wire.KeyShareFetch || n.Key == wire.KeyShareAcknowledge) {
 			continue // TestShareConsumer
 		}
+		if n.Key == wire.KeyOffsetForLeaderEpoch && n.Type == acl.Cluster {
+			j.checkRangeRead(t)
+			continue
+		}
 		conn := j.broker
 		if !row.Broker || n.Listener == api.ControllerListener {
 			conn = j.controller
@@ -50,6 +55,19 @@ func TestEveryAPIAnswersForEachResource(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%s on %s/v%d", row.Name, n.Operation, n.Type, v), func(t *testing.T) {
 				j.check(t, conn, n, v)
 			})
+		}
+	}
+}
+
+// checkRangeRead sends wire.TagRangeRead for an unknown topic.
+func (j *securedNode) checkRangeRead(t *testing.T) {
+	for _, denied := range []bool{true, false} {
+		j.set(func(a *api.Action) bool {
+			return denied && a.Key == wire.KeyOffsetForLeaderEpoch && a.Operation == acl.ClusterAction
+		})
+		_, err := j.broker.ReadRange(t.Context(), 2, model.RangeRead{TopicID: model.TopicID{1}})
+		if want := map[bool]string{true: "CLUSTER_ACTION", false: "unknown topic id"}[denied]; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("a range read returns %v, want %s", err, want)
 		}
 	}
 }

@@ -142,7 +142,7 @@ func TestSegmentsRemovedFromEveryReplica(t *testing.T) {
 		}
 	}
 	skip := filepath.Join(c.Node(2).Dir, "same-0", "tidemark.skip-2-3")
-	wantPrinted(t, c.Node(1), "explain -o json", skip)
+	wantPrinted(t, c.Node(1), "explain -o json", "tidemark topics give-up same --partition 0")
 	if err := os.WriteFile(skip, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}

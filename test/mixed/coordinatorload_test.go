@@ -85,6 +85,36 @@ func TestCoordinatorWithACorruptLogIsRepaired(t *testing.T) {
 	wait.Until(t, healed, "the replica is repaired", func() bool { return data(t, n.Dir, topic, 0) == data(t, c.Node(1).Dir, topic, 0) })
 }
 
+// The only replica of __consumer_offsets is corrupt in a commit that a later one supersedes.
+func TestGivingUpABatchLetsTheCoordinatorLoad(t *testing.T) {
+	level.Integration(t)
+	const command = "topics give-up __consumer_offsets --partition 0"
+	c := clusterWithOffset(t, 1)
+	c.Expect(cluster.RecordLoss)
+	n := c.Node(1)
+	later := kadm.Offsets{"orders": {0: {Topic: "orders", At: 5, LeaderEpoch: -1}}}
+	if err := kadm.NewClient(cluster.Client(t, n.Addr())).CommitAllOffsets(t.Context(), "billing", later); err != nil {
+		t.Fatal(err)
+	}
+	n.Stop()
+	editFirstOffsetsBatch(t, n, func(b record.Batch) { b[len(b)-1] ^= 1 })
+	startNodes(n)
+	for _, step := range [][2]string{{"explain -o json", command}, {command + " --dry-run", "gives up offsets 0 to 0"},
+		{command + " --yes", "Gave up"}, {command, "Nothing to give up"}, {"durability __consumer_offsets -o json", "given-up"}} {
+		wait.For(t, healed, func() error {
+			out, err := cluster.TryRun(t, "", append(strings.Fields(step[0]), "--bootstrap-server", n.Addr())...)
+			if !strings.Contains(fmt.Sprint(out, err), step[1]) {
+				return fmt.Errorf("%s prints %s (%v)", step[0], out, err)
+			}
+			return nil
+		})
+	}
+	wantOffsets(t, n.Addr(), "billing", "orders", 5)
+	if out := cluster.Run(t, "", "lost-found", "list", "--config", n.Properties); !strings.Contains(out, "damaged") {
+		t.Errorf("lost-found lists %s", out)
+	}
+}
+
 // editFirstOffsetsBatch changes the first batch of __consumer_offsets in place.
 func editFirstOffsetsBatch(t *testing.T, n *cluster.Node, edit func(record.Batch)) {
 	name := segmentPath(filepath.Join(n.Dir, "__consumer_offsets-0"), 0)

@@ -25,7 +25,7 @@ func RegisterAlterReplicaLogDirs(h *api.Handlers, dirs DirChooser) {
 
 func (a *alterReplicaLogDirsAPI) handle(c *api.Call) {
 	req := c.Msg.(*kmsg.AlterReplicaLogDirsRequest)
-	if restoreReplicas(c, req, a.dirs) {
+	if restoreReplicas(c, req, a.dirs) || giveUp(c, req, a.dirs) {
 		return
 	}
 	resp := api.AlterLogDirsResponse(req, func(tp model.TopicPartition, dir string) int16 {

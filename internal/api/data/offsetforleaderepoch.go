@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,6 +19,10 @@ type epochEndAPI struct{ *dataAPI }
 func (a *epochEndAPI) handle(c *api.Call) {
 	req := c.Msg.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	if field := taggedField(&req.UnknownTags, wire.TagRangeRead); field != nil {
+		a.serveRangeRead(c, field, resp)
+		return
+	}
 	img := a.Partitions.Image()
 	ask := (*partition.Partition).EpochEnd
 	if req.ReplicaID < 0 {

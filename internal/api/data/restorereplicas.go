@@ -23,12 +23,7 @@ const restoreTimeout = 8 * time.Second
 
 // restoreReplicas handles an AlterReplicaLogDirs request with wire.TagRestoreReplicas, and reports whether it had one.
 func restoreReplicas(c *api.Call, req *kmsg.AlterReplicaLogDirsRequest, dirs DirChooser) (handled bool) {
-	var field []byte
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == wire.TagRestoreReplicas {
-			field = value
-		}
-	})
+	field := taggedField(&req.UnknownTags, wire.TagRestoreReplicas)
 	restorer, ok := dirs.(Restorer)
 	if field == nil || !ok {
 		return false

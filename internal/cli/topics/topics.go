@@ -24,7 +24,8 @@ import (
 // New returns the topics command.
 func New(env command.Env) *cobra.Command {
 	c := &cobra.Command{Use: "topics", Short: "List, create, describe, alter and delete topics"}
-	c.AddCommand(newTopicsList(env), newTopicsCreate(env), newTopicsDescribe(env), newTopicsAlter(env), newTopicsDelete(env))
+	c.AddCommand(newTopicsList(env), newTopicsCreate(env), newTopicsDescribe(env), newTopicsAlter(env), newTopicsDelete(env),
+		newTopicsGiveUp(env))
 	return c
 }
 

@@ -1,0 +1,99 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+
+	"tidemark/internal/commitlog"
+	"tidemark/internal/model"
+	"tidemark/internal/record"
+)
+
+// ErrNoSource means that another replica does not supply the records for a repair.
+var ErrNoSource = errors.New("cannot supply the records")
+
+// Source is another replica of the partition.
+type Source struct {
+	Broker model.BrokerID
+	// Read calls ReadRange on that replica, and waits while it is throttled.
+	Read func(model.OffsetRange) (model.RangeData, error)
+}
+
+func (s Source) unusable(why error) error {
+	return fmt.Errorf("broker %d %w: %w", s.Broker, ErrNoSource, why)
+}
+
+// errScanned ends a scan early.
+var errScanned = errors.New("scanned")
+
+// scan passes the source's intact batches in [from, to) to fn, and skips the offsets that the source lacks.
+// The source's faults are ErrNoSource.
+func (s Source) scan(from, to model.Offset, fn func(record.Batch) error) error {
+	for from < to {
+		data, err := s.Read(model.OffsetRange{From: from, To: to})
+		if err != nil {
+			return s.unusable(err)
+		}
+		records, _ := intactPrefix(data.Records) // the next read begins with the batch that has failed
+		next := max(from, data.Resume)
+		for b, rest, err := record.Next(records); err == nil && b.NextOffset() > next; b, rest, err = record.Next(rest) {
+			if b.BaseOffset() >= to {
+				return nil
+			}
+			if b.Legacy() && b.NextOffset() > data.HighWatermark { // no leader epoch validates it
+				return s.unusable(fmt.Errorf("it has not committed offset %d", b.LastOffset()))
+			}
+			switch err := fn(b); {
+			case errors.Is(err, errScanned):
+				return nil
+			case errors.Is(err, commitlog.ErrUnproven):
+				return s.unusable(err)
+			case err != nil:
+				return err
+			}
+			next = b.NextOffset()
+		}
+		if next == from {
+			return s.unusable(fmt.Errorf("its batch at offset %d is corrupt", from))
+		}
+		from = next
+	}
+	return nil
+}
+
+// extend adds to a fill what the source has.
+func (s Source) extend(f *commitlog.Fill) error {
+	from, to := f.Missing()
+	err := s.scan(from, to, func(b record.Batch) error {
+		if err := f.Add(b); err != nil || !f.Complete() {
+			return err
+		}
+		return errScanned
+	})
+	if from, _ = f.Missing(); err == nil && !f.Complete() {
+		return s.unusable(fmt.Errorf("it lacks offset %d", from))
+	}
+	return err
+}
+
+// complete takes turns among the sources, because each may have only a part of the range.
+func complete(f *commitlog.Fill, sources []Source) error {
+	for !f.Complete() {
+		before, _ := f.Missing()
+		var faults []error
+		for _, s := range sources {
+			err := s.extend(f)
+			if !errors.Is(err, ErrNoSource) {
+				return err
+			}
+			faults = append(faults, err)
+		}
+		if faults == nil {
+			return fmt.Errorf("a partition without another replica %w", ErrNoSource)
+		}
+		if after, _ := f.Missing(); after == before {
+			return errors.Join(faults...)
+		}
+	}
+	return nil
+}
