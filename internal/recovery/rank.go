@@ -22,7 +22,7 @@ func LastEligible(p *metadata.Partition, id model.BrokerID) bool {
 
 // Best returns the anchor, unless another log is proved to contain it and is longer or replaces its corrupt batches.
 // So if the anchor has lost nothing, no committed record is lost. Among several such logs, or without an anchor, the highest
-// last epoch wins, then the highest log end, an intact log, and the earlier candidate. There must be at least one.
+// last epoch wins, then the highest log end, an intact log, and a last eligible one. There must be at least one candidate.
 //
 // The epoch alone can mislead, because a Kafka leader commits records of earlier epochs
 // without writing one of its own. Broker 1 appends x in epoch 1. Broker 2 appends y at the
@@ -34,24 +34,31 @@ func Best(p *metadata.Partition, candidates []Candidate) Candidate {
 	for i := range candidates {
 		c := &candidates[i]
 		competes := anchor == nil || c.exceeds(anchor.Log) && c.contains(anchor.Log)
-		if competes && (best == nil || c.beats(best.Log)) {
+		if competes && (best == nil || c.beats(best.Log) || !best.beats(c.Log) && LastEligible(p, c.Broker)) {
 			best = c
 		}
 	}
 	return *cmp.Or(best, anchor)
 }
 
-// Anchor returns the longest log of the last eligible replicas, or nil if none has reported. It has every committed record
-// that any of them still has (invariant 2). The last leader wins a tie, because the others may have missed a deletion.
-func Anchor(p *metadata.Partition, candidates []Candidate) (anchor *Candidate) {
+// Anchor returns a log that has every committed record that any last eligible replica still has, or nil if none has reported.
+// The longest one does (invariant 2). So does one that ends in a later epoch, because they can conflict only above the
+// committed records. The last leader is preferred, as in Kafka: it has the newest deletions and acks=1 records.
+func Anchor(p *metadata.Partition, candidates []Candidate) *Candidate {
+	var longest, leader *Candidate
 	for i := range candidates {
 		c := &candidates[i]
-		ledLast := slices.Index(p.LastKnownELR, c.Broker) == 0
-		if LastEligible(p, c.Broker) && (anchor == nil || c.End > anchor.End || c.End == anchor.End && ledLast) {
-			anchor = c
+		if LastEligible(p, c.Broker) && (longest == nil || c.End > longest.End) {
+			longest = c
+		}
+		if slices.Index(p.LastKnownELR, c.Broker) == 0 {
+			leader = c
 		}
 	}
-	return anchor
+	if leader != nil && (leader.End == longest.End || longest.LastEpoch != model.NoLeaderEpoch && leader.LastEpoch > longest.LastEpoch) {
+		return leader
+	}
+	return longest
 }
 
 // Committed returns the highest high watermark that any candidate knows. It is a lower bound,

@@ -34,7 +34,11 @@ func TestBest(t *testing.T) {
 	}{
 		{"the longest log, then assignment order", ids{1}, []Log{logOf(60, 0, 0), logOf(120, 0, 0), logOf(120, 0, 0)}, 2},
 		{"epoch before length", nil, []Log{logOf(500, 0, 0), logOf(110, 0, 0, 1, 100)}, 2},
-		{"the longest eligible log is the anchor", ids{2, 1}, []Log{logOf(500, 0, 0), logOf(110, 0, 0, 1, 100)}, 1},
+		{"the last leader has written over the longest log", ids{2, 1}, []Log{logOf(500, 0, 0), logOf(110, 0, 0, 1, 100)}, 2},
+		{"the last leader has lost records", ids{2, 1}, []Log{logOf(500, 0, 0), logOf(110, 0, 0)}, 1},
+		{"the longest log is empty", ids{2, 1}, []Log{logOf(500), logOf(110, 0, 0)}, 1},
+		{"an eligible log replaces a corrupt one", ids{3, 2}, []Log{logOf(120, 0, 0), logOf(120, 0, 0), corrupt}, 2},
+		{"the longest eligible log is the anchor", ids{1, 2}, []Log{logOf(500, 0, 0), logOf(110, 0, 0, 1, 100)}, 1},
 		{"the anchor wins a tie", ids{2}, []Log{logOf(90, 0, 0), logOf(90, 0, 0)}, 2},
 		{"the last leader wins a tie", ids{2, 1, 3}, []Log{logOf(90, 0, 0), logOf(90), logOf(90, 0, 0)}, 2},
 		{"a later epoch that continues the eligible log", ids{1}, []Log{logOf(100, 0, 0), logOf(110, 0, 0, 1, 100)}, 2},
