@@ -44,6 +44,29 @@ func TestDivergingAnswerTellsNothingElse(t *testing.T) {
 	})
 }
 
+// KIP-101: a new leader's high watermark can be below committed records, so it must not decide the truncation.
+func TestTruncationKeepsRecordsAboveTheHighWatermark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(1)
+		defer b.f.Close()
+		b.leader.with(func() {
+			b.leader.reply = func(out *peer.ReplicaFetchResult) {
+				for i := range out.Partitions {
+					out.Partitions[i].HighWatermark = 1
+				}
+			}
+		})
+		r := b.follow(tpn(0), "\x01\x01\x01\x01", "\x01\x01\x01\x03")
+		pass(time.Second)
+		wantBytes(t, r, "\x01\x01\x01\x03")
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if got := r.told[0].Offset; got != 3 {
+			t.Errorf("truncated to offset %d, but the logs diverge at 3", got)
+		}
+	})
+}
+
 // tap is a quota that a test opens and shuts.
 type tap struct {
 	shut  atomic.Bool

@@ -125,6 +125,32 @@ func TestWALCrashSweep(t *testing.T) {
 	}
 }
 
+// A node can learn of a term before it votes in it. If a power loss took that vote, it could vote twice.
+func TestVoteInAKnownTermIsSynced(t *testing.T) {
+	disk := walDisk(t)
+	w, err := openWAL(disk, walDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := w.start(formation{Group: 9, Active: true}, checkpoint{Index: 1, Term: 1}); err != nil {
+		t.Fatal(err)
+	}
+	for _, vote := range []uint64{0, 7} {
+		hs := hard(2, 1)
+		hs.Vote = &vote
+		if err := w.save(hs, nil, true); err != nil {
+			t.Fatal(err)
+		}
+		again, err := openWAL(disk.CrashClone(0, 1), walDir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := again.state().hs; got.GetTerm() != 2 || got.GetVote() != vote {
+			t.Errorf("after a power loss: term %d and vote %d, want 2 and %d", got.GetTerm(), got.GetVote(), vote)
+		}
+	}
+}
+
 // A crash inside an operation leaves the state before or after it.
 func TestWALCrashInsideOperations(t *testing.T) {
 	errStop := errors.New("power is gone")
