@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/recovery"
 )
 
 func (s sites) setELR(enabled bool) {
@@ -41,5 +42,26 @@ func TestEnablingELRDistrustsItsFormerMembers(t *testing.T) {
 		if got := s.part(topic).LastKnownELR; !slices.Equal(got, want) {
 			t.Errorf("%s: last known ELR %v, want %v", topic, got, want)
 		}
+	}
+}
+
+// Broker 3 is the last ISR member. It restarts before ELR is enabled, and is fenced and unfenced afterwards.
+func TestEnablingELRKeepsALeaderlessISR(t *testing.T) {
+	for proof, leader := range map[recovery.Proof]model.BrokerID{recovery.NoProof: model.NoBroker, recovery.NoCrash: 3} {
+		eachOutage(t, 0, false, func(o outage, elr bool) {
+			if elr {
+				return
+			}
+			o.restart(3)
+			enable := &UpdateFeatures{Updates: []FeatureUpdate{{metadata.ELRVersionFeature, 1, FeatureUpgrade}}}
+			if r := o.decide(enable).(*UpdateFeaturesResponse); r.Failed() {
+				o.t.Fatal(r.Message)
+			}
+			for _, fence := range []bool{true, false} {
+				o.decide(&BrokerHeartbeat{Broker: 3, Epoch: o.epoch(3), MetadataOffset: o.img.Offset, WantFence: fence})
+			}
+			o.report(3, 60, proof)
+			o.leader(leader)
+		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/recovery"
 )
 
 // departure describes a broker that leaves ISRs: who, its state afterwards, why.
@@ -62,12 +63,21 @@ func (c *Core) leave(t *step, d departure, ps []ref) {
 				ch.next.ISR = ch.from.ISR
 			}
 		}
+		if ch.rules.elr && hasOnlyLastISR(ch.from) && recovery.SendsReports(d.after) {
+			// A member may have crashed before ELR was enabled. The ELR would trust it, while this ISR requires a proof.
+			ch.next.ISR = ch.from.ISR
+		}
 		if d.unclean {
 			ch.unclean = []model.BrokerID{d.id}
 			ch.next.ELR = without(ch.next.ELR, d.id)
 		}
 		t.emitChange(ch, el, ch.ballot(), d.reason, d.id)
 	}
+}
+
+// hasOnlyLastISR recognizes the state in which a partition goes offline without ELR.
+func hasOnlyLastISR(p *metadata.Partition) bool {
+	return leaderless(p) && len(p.ELR)+len(p.LastKnownELR) == 0
 }
 
 // fence moves the leaderships off b and then fences it. It also leaves the other ISRs, as
