@@ -48,6 +48,8 @@ type broker struct {
 	wall     wallClock
 	lossy    bool // lost data since it was last registered: no complete candidate
 
+	lostPower bool // since it last opened its logs
+
 	// Of one process life.
 	incarnation model.UUID
 	epoch       model.BrokerEpoch
@@ -169,7 +171,7 @@ func (b *broker) die(percent int) {
 		}
 	}
 	if percent < 100 { // the machine has lost its memory, not only a process its life
-		b.fs = b.fs.CrashClone(percent, b.w.rng.Uint64())
+		b.fs, b.lostPower = b.fs.CrashClone(percent, b.w.rng.Uint64()), true
 	}
 	b.end()
 	if b.w.cfg.Hints && !b.w.chance(20) {
@@ -246,6 +248,7 @@ func (b *broker) checkpoint() {
 		}
 	}
 	for _, h := range b.hosted {
+		b.w.check.ledger(h.part).checkpointed(h)
 		if _, err := h.p.Log().RemoveDeleted(b.time()); !errors.Is(err, commitlog.ErrClosed) {
 			b.trouble("remove deleted files", err)
 		}

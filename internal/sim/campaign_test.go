@@ -29,6 +29,7 @@ type campaign struct {
 	events  int
 	stopped string // why no further seed begins
 	rare    Rare
+	losses  lossCounts
 	start   time.Time
 	rest    time.Duration // it took, once it has ended
 }
@@ -83,6 +84,7 @@ func (r *campaign) took(seed uint64, w *World, err error) {
 	r.done++
 	r.events += w.steps
 	r.rare.Add(w.rare)
+	r.losses.add(w)
 	if err == nil {
 		return
 	}

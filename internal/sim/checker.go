@@ -21,6 +21,8 @@ func stack() []byte { return debug.Stack() }
 // checker knows what must hold, and looks after every event.
 type checker struct {
 	racks     rackCounts
+	minimum   minimumCounts
+	losses    lossCounts
 	gray      grayCounts
 	pipelined pipelineFacts
 	handovers map[handover.Outcome]int
@@ -37,7 +39,8 @@ type checker struct {
 // leader's high watermark.
 type ledger struct {
 	part
-	lossy
+	losses
+	fork
 	table   *table // nil: it is not compacted
 	batches []committed
 	hw      model.Offset // the highest ever exposed
@@ -47,8 +50,9 @@ type ledger struct {
 	where   map[producerSeq]model.Offset
 	last    map[model.ProducerID]model.Offset // where its last batch is
 	acked   int
-	anchor  recovery.Report // see noteAnchor
 
+	deletion    deletion
+	abandoned   map[batchID]lossCause // committed, and then lost
 	leaderships map[model.LeaderEpoch]*leadership
 }
 
@@ -85,7 +89,10 @@ func (c *checker) ledger(of part) *ledger {
 		l = &ledger{
 			part: of, leaders: map[model.LeaderEpoch]model.BrokerID{}, seqs: map[model.ProducerID]int32{},
 			where: map[producerSeq]model.Offset{}, last: map[model.ProducerID]model.Offset{},
-			leaderships: map[model.LeaderEpoch]*leadership{},
+			leaderships: map[model.LeaderEpoch]*leadership{}, abandoned: map[batchID]lossCause{},
+			losses:   losses{lostTail: map[int]bool{}, reports: map[model.BrokerID]recovery.Report{}},
+			fork:     fork{stale: map[int]staleness{}, interrupted: map[model.ProducerID]bool{}},
+			deletion: deletion{reached: map[int]model.Offset{}, known: map[int]model.Offset{}},
 		}
 		if c.w.cfg.Compaction {
 			l.table = &table{map[model.Offset]row{}, map[string]model.Offset{}, map[int]model.Offset{}}
@@ -122,13 +129,15 @@ func (c *checker) replica(h *hosted) {
 	c.led(h)
 	c.observeLogStart(h)
 	c.startIsPermitted(h)
+	c.deletionStays(h, &l.deletion)
 	if l.table != nil {
 		l.table.reached[h.b.id] = max(l.table.reached[h.b.id], end)
 	}
 	if h.b.disk.failed != nil && !leads { // broken off in the middle, and offline
 		return
 	}
-	if l.excused(leads, epoch) {
+	c.survivorsSaved(h, l)
+	if l.forked(h) {
 		h.lastEnd, h.lastHW, h.lastLead, h.verified = end, hw, model.NoLeaderEpoch, 0
 		return
 	}
@@ -140,7 +149,7 @@ func (c *checker) replica(h *hosted) {
 	if leads && h.lastLead == epoch && hw < h.lastHW {
 		w.fail("MonotonicHighWatermark: %s %s: from %d to %d in epoch %d", h.b.name, h.tp, h.lastHW, hw, epoch)
 	}
-	raised := h.lastLead == epoch || !l.forked // not what a checkpoint said before a loss
+	raised := h.lastLead == epoch || l.stale[h.b.id] == notStale // not what a checkpoint said before a loss
 	h.lastLead = model.NoLeaderEpoch
 	if leads {
 		h.lastLead = epoch
@@ -151,13 +160,13 @@ func (c *checker) replica(h *hosted) {
 		if end < l.hw {
 			w.rare.hit(TruncatedBelowOldHW)
 			_, p, ok := w.quorum.image().PartitionByID(h.key())
-			if ok && !h.b.lossy && !w.lossAllowed() && slices.Contains(p.ISR, model.BrokerID(h.b.id)) {
+			if ok && !h.b.lossy && slices.Contains(p.ISR, model.BrokerID(h.b.id)) {
 				w.fail("CommittedNotTruncated: %s %s: member of the isr %v cut to %d, high watermark is %d",
 					h.b.name, h.tp, p.ISR, end, l.hw)
 			}
 		}
 		// Beside a gap of a compacted log more is cut than is wrong, outside the ISR.
-		if end < h.verified && start < end && !w.lossAllowed() && l.table == nil {
+		if end < h.verified && start < end && l.table == nil {
 			w.fail("CommittedNotTruncated: %s %s: cut to %d, agreed with the ledger up to %d",
 				h.b.name, h.tp, end, h.verified)
 		}
@@ -277,13 +286,15 @@ func (l *ledger) see(b record.Batch, mayAdd bool, c *checker) error {
 		return fmt.Errorf("batch %+v has an older epoch than the one before, %d", got, l.batches[n-1].epoch)
 	}
 	l.batches = append(l.batches, got)
+	delete(l.abandoned, batchID{got.base, got.next, got.epoch})
+	c.losses.committed += int(got.next - got.base)
 	if l.table != nil {
 		if err := l.table.add(b); err != nil {
 			return err
 		}
 	}
 	if id := b.ProducerID(); id != model.NoProducerID && !b.Transactional() { // NoDuplicateNoGap
-		if want := l.seqs[id]; b.BaseSequence() != want && !l.forked {
+		if want := l.seqs[id]; b.BaseSequence() != want && !l.mayForget(id) {
 			return fmt.Errorf("batch %+v of producer %d begins with sequence %d, want %d", got, id, b.BaseSequence(), want)
 		}
 		l.seqs[id] = b.LastSequence() + 1
@@ -294,7 +305,7 @@ func (l *ledger) see(b record.Batch, mayAdd bool, c *checker) error {
 	return nil
 }
 
-// covered is ISRCoversHighWatermark: whoever the controller may elect holds
+// covered is ISRCoversHighWatermark and ELRCoversHighWatermark: whoever the controller may elect holds
 // everything below the high watermark.
 func (c *checker) covered(h *hosted, l *ledger, epoch model.LeaderEpoch) {
 	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
@@ -302,17 +313,20 @@ func (c *checker) covered(h *hosted, l *ledger, epoch model.LeaderEpoch) {
 		return
 	}
 	c.holders(l, p.ISR, "ISRCoversHighWatermark")
+	if elrEnabled(c.w.quorum.image()) {
+		c.holders(l, p.ELR, "ELRCoversHighWatermark")
+	}
 }
 
 // holders checks that each of these replicas holds all that was committed.
 func (c *checker) holders(l *ledger, ids []model.BrokerID, what string) {
-	if c.w.lossAllowed() {
+	if l.lossAllowed() {
 		return
 	}
 	for _, id := range ids {
 		b := c.w.brokers[id-1]
 		end, known := b.endOf(l.part)
-		if b.lossy || !known || end >= l.hw {
+		if b.lossy || l.lostTail[b.id] || !known || end >= l.hw {
 			continue
 		}
 		c.w.fail("%s: %s: %s ends at %d, high watermark is %d, isr %v", what, l.tp, b.name, end, l.hw, ids)
@@ -339,9 +353,13 @@ func (c *checker) becameLeader(h *hosted, epoch model.LeaderEpoch) {
 		c.w.fail("SingleLeaderPerEpoch: %s: %d and %d lead in epoch %d", h.tp, old, id, epoch)
 	}
 	l.leaders[epoch] = id
-	if c.survives(h, l, epoch) || l.excused(true, epoch) {
+	if l.predatesFork(epoch) {
 		return
 	}
+	l.readopt(h)
+	c.maybeFork(h, l, epoch)
+	l.reconciled(h, epoch)
+	delete(l.lostTail, h.b.id)
 	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
 	if !ok || p.LeaderEpoch != epoch {
 		return
@@ -362,6 +380,7 @@ func (c *checker) metadata(before *metadata.Image, batch []metadata.Record, u me
 	img := u.Image
 	changed, deleted := u.Delta.Topics()
 	c.racksChanged(before, img)
+	c.minimum.observe(before, img)
 	for _, id := range deleted {
 		c.deletedIDs[id] = true
 	}
@@ -371,7 +390,7 @@ func (c *checker) metadata(before *metadata.Image, batch []metadata.Record, u me
 		}
 		for _, d := range t.Partitions {
 			tp := part{model.TopicPartition{Topic: t.New.Name, Partition: d.Index}, t.New.ID}
-			if err := cmp.Or(checkSets(img, t.New.ID, d.New, c.w.cfg.MinISR), checkFenced(img, batch, t.New.ID, d)); err != nil {
+			if err := cmp.Or(checkSets(img, t.New, d.New), checkFenced(img, batch, t.New.ID, d)); err != nil {
 				c.w.fail("%s: %v: %+v", tp, err, *d.New)
 			}
 			if d.Old != nil {
@@ -391,21 +410,23 @@ func (c *checker) metadata(before *metadata.Image, batch []metadata.Record, u me
 // change checks one step of a partition.
 func (c *checker) change(tp part, o, n *metadata.Partition) {
 	w := c.w
-	w.logf(nil, "%s: leader %d epoch %d/%d isr %v replicas %v", tp, n.Leader, n.LeaderEpoch, n.PartitionEpoch, n.ISR, n.Replicas)
+	w.logf(nil, "%s: leader %d epoch %d/%d isr %v elr %v last known %v replicas %v",
+		tp, n.Leader, n.LeaderEpoch, n.PartitionEpoch, n.ISR, n.ELR, n.LastKnownELR, n.Replicas)
 	if n.PartitionEpoch <= o.PartitionEpoch || n.LeaderEpoch < o.LeaderEpoch {
 		w.fail("%s: epochs %d/%d after %d/%d", tp, n.LeaderEpoch, n.PartitionEpoch, o.LeaderEpoch, o.PartitionEpoch)
 	}
 	if n.Leader != o.Leader && n.LeaderEpoch == o.LeaderEpoch {
 		w.fail("SingleLeaderPerEpoch: %s: leader %d after %d in epoch %d", tp, n.Leader, o.Leader, n.LeaderEpoch)
 	}
+	if n.Leader != model.NoBroker && n.Leader != o.Leader {
+		c.noteElection(c.ledger(tp), o, n)
+		if n.PartitionEpoch == o.PartitionEpoch+1 { // otherwise the ISR before the last change is unknown
+			c.elected(tp, o, n)
+		}
+	}
 	c.holders(c.ledger(tp), n.ISR, "ISR commits without a complete copy")
-	c.holders(c.ledger(tp), n.ELR, "ELR without a complete copy")
-	switch {
-	case n.Leader == model.NoBroker || n.Leader == o.Leader:
-	case n.PartitionEpoch == o.PartitionEpoch+1:
-		c.elected(tp, o, n)
-	default: // several changes at once: who was in the ISR before the last one isn't known
-		c.uncleanly(tp, o, n)
+	if elrEnabled(w.quorum.image()) {
+		c.holders(c.ledger(tp), n.ELR, "ELR without a complete copy")
 	}
 	switch {
 	case len(n.ISR) < len(o.ISR):
@@ -435,7 +456,7 @@ func (c *checker) change(tp part, o, n *metadata.Partition) {
 func (c *checker) elected(tp part, o, n *metadata.Partition) {
 	w := c.w
 	switch {
-	case c.uncleanly(tp, o, n):
+	case c.isUnclean(o, n):
 	case slices.Contains(o.ISR, n.Leader):
 	case n.Recovery != metadata.Recovering && slices.Contains(o.ELR, n.Leader):
 		w.rare.hit(ELRElected)
@@ -464,7 +485,8 @@ func (c *checker) acked(h *hosted, batch []byte, a partition.Appended) {
 func (c *checker) settleAcks() {
 	for _, a := range c.acks {
 		l := c.ledger(a.h.part)
-		if l.excused(true, a.epoch) || l.forked && a.next <= l.bare { // answered again, and deleted since
+		if l.predatesFork(a.epoch) || a.next <= l.bare { // the latter: answered again, and deleted since
+			l.interrupted[a.seq.id] = true
 			continue
 		}
 		if at, ok := l.where[a.seq]; !ok || at != a.base || l.hw < a.next {
@@ -517,9 +539,6 @@ func (c *checker) deleted(tp part, before model.Offset) {
 // consumed is FetchNeverAboveHW and repeatable read.
 func (c *checker) consumed(k *consumerClient, b record.Batch) {
 	l := c.ledger(k.part)
-	if l.forked { // it may still read from somebody who hasn't heard of it
-		return
-	}
 	if b.NextOffset() > l.hw {
 		c.w.fail("FetchNeverAboveHW: %s: consumer got [%d, %d), high watermark is %d", k.tp, b.BaseOffset(), b.NextOffset(), l.hw)
 		return

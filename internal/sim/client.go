@@ -114,9 +114,11 @@ func (c *clients) ask(kind string, req any, done func(resp any, err error)) {
 
 func (w *World) topicConfigs() []controller.ConfigEntry {
 	minISR, unclean := strconv.Itoa(w.cfg.MinISR), strconv.FormatBool(w.cfg.Unclean)
-	return []controller.ConfigEntry{
-		{Name: "min.insync.replicas", Value: &minISR}, {Name: "unclean.leader.election.enable", Value: &unclean},
+	configs := []controller.ConfigEntry{{Name: "unclean.leader.election.enable", Value: &unclean}}
+	if !w.cfg.InheritsMinISR {
+		configs = append(configs, controller.ConfigEntry{Name: minISRConfig, Value: &minISR})
 	}
+	return configs
 }
 
 // join lets producers and consumers use a new topic.
@@ -306,7 +308,7 @@ func (p *producerClient) answered(s *sending, err error, r produced) {
 // many batches at once as a leader remembers, over a restart, too.
 func (p *producerClient) outOfOrder(s *sending, err error, r produced) {
 	switch {
-	case p.w.check.ledger(p.part).forked: // what came before it is lost: a client gives up
+	case p.w.check.ledger(p.part).interrupted[p.pid]: // what came before it is lost: a client gives up
 		p.queue, p.sent = nil, p.w.cfg.Batches
 		s.done = true
 	case p.queue[0] != s || r.late || r.soon: // the answer may have been overtaken
@@ -344,6 +346,7 @@ func newConsumer(w *World, id int, of part) *consumerClient {
 type consumed struct {
 	partitionAnswer
 	latest model.Offset
+	forked bool // the replica has not truncated an abandoned history yet
 }
 
 // poll reads once and comes again.
@@ -366,13 +369,21 @@ func (k *consumerClient) poll() {
 	if w.cfg.Tiered && w.now < w.cfg.Heal && w.chance(5) {
 		k.offset = 0
 	}
-	asks := w.chance(20)
+	asks, l := w.chance(20), w.check.ledger(k.part)
+	forkEpoch := l.forkEpoch
 	w.call(&k.node, &to.node, fromConsumer, "consume", w.cfg.Timeout+w.cfg.FetchWait,
 		func(reply func(any)) {
-			to.consume(k, func(a partitionAnswer) { reply(consumed{a, to.latest(k, asks)}) })
+			to.consume(k, func(a partitionAnswer) {
+				h := to.findID(k.topic, k.tp.Partition)
+				reply(consumed{a, to.latest(k, asks), h != nil && l.forked(h)})
+			})
 		},
 		func(resp any, err error) {
 			c, ok := resp.(consumed)
+			if c.forked || forkEpoch != l.forkEpoch { // a real consumer detects the truncation, and rewinds
+				again()
+				return
+			}
 			if ok && err == nil {
 				k.got(&c)
 			}
@@ -400,7 +411,7 @@ func (k *consumerClient) got(c *consumed) {
 		k.w.fail("ConsumerSkipsNothing: %s: offset %d is in [%d, %d): %v", k.tp, k.offset, c.logStart, c.hw, c.err)
 	}
 	if c.latest != model.NoOffset {
-		if c.latest < k.latest && !k.w.check.ledger(k.part).forked {
+		if c.latest < k.latest {
 			k.w.fail("consumer of %s: latest offset went back from %d to %d", k.tp, k.latest, c.latest)
 		}
 		k.latest = c.latest

@@ -13,7 +13,7 @@ var (
 	firstFlag    = flag.Uint64("first", 1, "first seed of the run")
 	forFlag      = flag.Duration("for", 0, "run seeds for this long, however many they are")
 	progressFlag = flag.Duration("progress", 0, "report this often, 0: never")
-	mixedFlag    = flag.Bool("mixed", false, "add handovers, pipelining and health reports to the seeds")
+	mixedFlag    = flag.Bool("mixed", false, "add handovers, pipelining, health reports, changes of the minimum and emptied logs")
 	violations   = flag.Int("violations", 10, "end the run after so many violations")
 )
 
@@ -37,7 +37,7 @@ func TestCluster(t *testing.T) {
 		t.Errorf("go test ./internal/sim -run TestCluster -seed=%d\n\t%v", seed, err)
 	}
 	r.run()
-	t.Logf("%s\n%s", r.summary(), r.rare)
+	t.Logf("%s\n%s\n%s", r.summary(), r.losses, r.rare)
 	if missing := r.rare.Missing(); len(missing) > 0 && r.done >= rareSeeds {
 		t.Errorf("never happened in %d seeds: %v", r.done, missing)
 	}

@@ -58,6 +58,9 @@ func (b *broker) compact() {
 // compacted looks once more at what a replica has left.
 func (c *checker) compacted(h *hosted) {
 	c.tombstonesWaitForReplicas(h)
+	if c.ledger(h.part).forked(h) {
+		return
+	}
 	if err := c.agree(h, c.ledger(h.part), h.p.LogStart(), h.verified, false); err != nil {
 		c.w.fail("CompactionKeepsTheNewest: %s %s: %v", h.b.name, h.tp, err)
 	}
@@ -120,6 +123,18 @@ func (t *table) add(b record.Batch) error {
 		t.rows[r.Offset], t.newest[string(r.Key)] = rowOf(r), r.Offset
 	}
 	return nil
+}
+
+// truncate forgets the records from end on, which were lost.
+func (t *table) truncate(end model.Offset) {
+	clear(t.newest)
+	for off, r := range t.rows { // any order: the highest wins
+		if off >= end {
+			delete(t.rows, off)
+		} else {
+			t.newest[r.key] = max(t.newest[r.key], off)
+		}
+	}
 }
 
 // thinned checks the records of a batch that has been compacted: each is one that

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"tidemark/internal/controller"
@@ -58,6 +59,9 @@ func (c *ctl) coreConfig() controller.Config {
 	cfg.RebalanceInterval = dur(c.w.cfg.Rebalance)
 	cfg.NoOpInterval = dur(5 * second)
 	cfg.FencePart = 2 // so that something happens between the parts
+	if c.w.cfg.InheritsMinISR {
+		cfg.Static = map[string]string{minISRConfig: strconv.Itoa(c.w.cfg.MinISR)}
+	}
 	if c.w.cfg.ELR {
 		cfg.Features[metadata.ELRVersionFeature] = 1
 	}

@@ -24,15 +24,12 @@ func (c *checker) derived(h *hosted, l *ledger) {
 	if err != nil {
 		c.w.fail("EpochsMatchLog: %s %s: %v", h.b.name, h.tp, err)
 	}
-	if l.forked {
-		return
-	}
 	states := map[model.ProducerID]producer.State{}
 	for _, s := range h.p.ProducerStates() {
 		states[s.ID] = s
 	}
 	for _, id := range slices.Sorted(maps.Keys(l.last)) {
-		if l.last[id] < h.p.LogStart() {
+		if l.last[id] < h.p.LogStart() || l.mayForget(id) {
 			continue // nobody has to know it any more
 		}
 		if s, ok := states[id]; !ok || s.LastSequence != l.seqs[id]-1 || s.Cached == 0 {

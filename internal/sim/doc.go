@@ -24,7 +24,9 @@
 // With bit 37 too, they choose a store and disable tiering in phases (storeidentity.go, tieredphases.go); TestTieredPhases runs them.
 // Seeds with bit 34 set put the brokers in sites and set min.insync.racks (racks.go); TestMinRacks runs them.
 // Seeds with bit 33 set hand leaderships over in planned changes (handover.go); TestHandovers runs them.
-// make sim and TestFeaturesTogether combine bits 33, 39 and 40, because a broker has all three by default.
+// Seeds with bit 35 set change min.insync.replicas and the ELR feature (minimum.go); TestMinimumChanges runs them.
+// Seeds with bit 36 set delete all records of mostly idle logs (deletion.go); TestEmptiedLogs runs them.
+// make sim and TestFeaturesTogether combine bits 33, 39 and 40, because a broker has all three by default, with bits 35 and 36.
 //
 // # Invariants
 //
@@ -58,7 +60,8 @@
 // LogsAgreeBelowHighWatermark, MonotonicHighWatermark, StrictMinISR, JoinWindowBounded,
 // ISRCoversHighWatermark, FetchNeverAboveHW, SingleLeaderPerEpoch,
 // LeaderCompleteness, LeaderFromISR, CommittedNotTruncated, RetentionKeepsWhatCounts,
-// SurvivingRecordsKept, CompactionKeepsTheNewest, DeletedKeysStayDeleted,
+// ELRCoversHighWatermark, SurvivingRecordsKept, LostRecordsAreSaved, ConfirmedDeletionStays,
+// DeletionWaitsForReplicas, EmptiedLogKeepsItsEpoch, CompactionKeepsTheNewest, DeletedKeysStayDeleted,
 // TombstonesWaitForReplicas, DeletionIgnoresWrongClock, ThrottleSparesTheISR, NoLostWakeUp,
 // CreditedOnlyIfAppended, WindowBounded, no duplicate and no gap per producer, epochs that only grow, the sets of every partition change,
 // MetadataIsPrefix, DeletedNeverResurrects, snapshots equal to replay; at rest
@@ -67,6 +70,6 @@
 // CopiedBeforeDeleted, LocalRetentionKeepsLogStart, ExpiryKeepsWhatCounts,
 // ExpiryWaitsForISR, RetentionIsExact, AbortedStayHidden, ConsumerSkipsNothing, NoObjectLeaks, MetadataIsRestored,
 // NothingWaitsForTheStore, ForeignBucketIsLeftAlone and SearchesFindTheFirst.
-// With racks there are AckedRecordsSpanRacks, ELRCoversHighWatermark and NarrowISRKeepsELR.
+// With racks there are AckedRecordsSpanRacks and NarrowISRKeepsELR.
 // With handovers there are HandoverLosesNothing, HandoverDuplicatesNothing and FailoverNeverWaits.
 package sim

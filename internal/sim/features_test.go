@@ -7,13 +7,21 @@ import (
 
 // withFeatures gives every odd seed handovers, pipelining and health reports, as a broker has by default.
 // The even seeds cycle through the subsets, which occur with other settings and beside older brokers.
+// A third of the seeds also change the minimum, and a fifth empty their logs.
 func withFeatures(seed uint64) uint64 {
+	var actions uint64
+	if seed%3 == 0 {
+		actions |= minimumSeeds
+	}
+	if seed%5 == 0 {
+		actions |= emptyingSeeds
+	}
 	for i, feature := range []uint64{handoverSeeds, pipelinedSeeds, graySeeds} {
 		if seed%2 == 1 || seed&(2<<i) != 0 {
 			seed |= feature
 		}
 	}
-	return seed
+	return seed | actions
 }
 
 // TestFeaturesTogether runs the seeds of make sim. It takes a fiftieth of -seeds.

@@ -233,6 +233,9 @@ func (b *broker) take(l *fetchLoop, a *partitionAnswer) {
 		if a.streamed.Present && err == nil {
 			stream.Appended(a.streamed, a.records, h.p.LogEnd())
 		}
+		if err == nil {
+			b.w.check.replicated(h, sent.at.Epoch, a)
+		}
 		h.emptying = h.emptying && err != nil
 		h.checkCaughtUp()
 		h.lag = max(0, int64(a.hw-h.p.LogEnd()))

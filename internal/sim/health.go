@@ -197,7 +197,7 @@ func (h *brokerHealth) Emit(e journal.Event) {
 		return
 	}
 	subject := e.Replicas[0].Broker
-	floor, fault := w.cfg.MinISR, b.evicted(subject)
+	floor, fault := minISRIn(b.img, e.Topic), b.evicted(subject)
 	if fault == health.Slow {
 		floor = max(2, floor)
 	}

@@ -49,6 +49,7 @@ type hosted struct {
 	lastEnd  model.Offset
 	rebuilt  model.Offset // the producers below it were read from disk
 	kept     model.Offset // survived an earlier crash, whatever the recovery point says
+	unsaved  []batchID    // lost batches that it has, and must copy to lost-found
 	emptying bool         // the disk failed while the log was being emptied
 }
 
@@ -158,7 +159,6 @@ func (b *broker) open(tp model.TopicPartition, id model.TopicID) *hosted {
 	h.lastEnd, h.rebuilt = p.Log().End(), p.Log().End()
 	h.openRecovery()
 	b.w.check.opened(h, b.flushed[h.part])
-	b.w.check.survivorsKept(h)
 	h.kept = min(b.lastEnds[h.part], h.lastEnd)
 	b.w.logf(&b.node, "opens %s [%d, %d) hw %d", tp, p.LogStart(), h.lastEnd, p.HighWatermark())
 	b.hosted = append(b.hosted, h)
@@ -178,7 +178,7 @@ func (b *broker) applyFirst(img *metadata.Image) {
 	b.assign(metadata.Between(metadata.Empty(), img).Topics())
 	b.applyPhase(img)
 	if b.disk.failed == nil {
-		b.lossy, b.recovering = false, false
+		b.lossy, b.lostPower, b.recovering = false, false, false
 		b.setStraysAside()
 	}
 }
@@ -212,6 +212,7 @@ func (b *broker) apply(img *metadata.Image, d *metadata.Delta) {
 	b.resolvePhase()
 	b.assign(d.Topics())
 	b.advanceHandovers()
+	b.updateMinISR(old)
 	b.applyPhase(old)
 	b.applyHealth(old)
 	if len(d.Brokers()) > 0 {
@@ -268,7 +269,7 @@ func (b *broker) role(tp model.TopicPartition, id model.TopicID, m *metadata.Par
 	}
 	s := partition.State{
 		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch, Replicas: m.Replicas, ISR: m.ISR,
-		MinISR: b.w.cfg.MinISR, MinRacks: m.MinRacks(b.img.RackRule(id).InForce()),
+		MinISR: minISRIn(b.img, tp.Topic), MinRacks: m.MinRacks(b.img.RackRule(id).InForce()),
 	}
 	var err error
 	if m.Leader == self && !h.mayLead(m) {

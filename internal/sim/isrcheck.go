@@ -11,7 +11,7 @@ import (
 // checkFenced verifies that an ISR changed by a batch contains no fenced broker, except one that was a
 // member when the same batch fenced it. A later batch removes that broker (controller invariant 8).
 func checkFenced(img *metadata.Image, batch []metadata.Record, topic model.TopicID, d metadata.PartitionDiff) error {
-	if d.New.Leader == model.NoBroker {
+	if d.New.Leader == model.NoBroker || keepsLeaderAndISR(batch, topic, d) {
 		return nil
 	}
 	for _, id := range d.New.ISR {
@@ -20,6 +20,14 @@ func checkFenced(img *metadata.Image, batch []metadata.Record, topic model.Topic
 		}
 	}
 	return nil
+}
+
+// keepsLeaderAndISR recognizes a change that has no effect on the roles, such as a new partition epoch for a higher minimum.
+func keepsLeaderAndISR(batch []metadata.Record, topic model.TopicID, d metadata.PartitionDiff) bool {
+	return d.Old != nil && !slices.ContainsFunc(batch, func(r metadata.Record) bool {
+		change, ok := r.(*metadata.PartitionChangeRecord)
+		return ok && change.TopicID == topic && change.PartitionID == d.Index && (change.ISR != nil || change.Leader != nil)
+	})
 }
 
 // fencedAsMember reports whether the batch fences a broker that is in the ISR from then on. The order of the
@@ -44,7 +52,7 @@ func fencedAsMember(id model.BrokerID, batch []metadata.Record, topic model.Topi
 	return fenced
 }
 
-func checkSets(img *metadata.Image, topic model.TopicID, p *metadata.Partition, minISR int) error {
+func checkSets(img *metadata.Image, t *metadata.Topic, p *metadata.Partition) error {
 	for _, id := range p.ISR {
 		if !slices.Contains(p.Replicas, id) {
 			return fmt.Errorf("ISR member %d is no replica", id)
@@ -58,7 +66,8 @@ func checkSets(img *metadata.Image, topic model.TopicID, p *metadata.Partition, 
 			return fmt.Errorf("ELR member %d is no replica", id)
 		}
 	}
-	if len(p.ELR) > 0 && len(p.ISR) >= min(minISR, len(p.Replicas)) && img.RackSpan(p.ISR) >= img.RackRule(topic).InForce() {
+	enough := len(p.ISR) >= min(minISRIn(img, t.Name), len(p.Replicas)) && img.RackSpan(p.ISR) >= img.RackRule(t.ID).InForce()
+	if len(p.ELR) > 0 && enough && elrEnabled(img) {
 		return fmt.Errorf("ELR %v beside an ISR that is large enough", p.ELR)
 	}
 	if len(p.ISR) == 0 && p.Leader != model.NoBroker {

@@ -27,6 +27,7 @@ func TestFencedBrokerMayStayInTheISRButNotJoinIt(t *testing.T) {
 		"member at the fence":        {with, batch{elect, fence}, true},
 		"created before the fence":   {nil, batch{create, fence}, true},
 		"joins before the fence":     {without, batch{expand, fence}, true},
+		"only the epoch rises":       {with, batch{&metadata.PartitionChangeRecord{TopicID: id}}, true},
 		"created after the fence":    {nil, batch{fence, create}, false},
 		"joins after the fence":      {without, batch{expandOther, fence, expand}, false},
 		"rejoins after the fence":    {with, batch{fence, shrink, expand}, false},

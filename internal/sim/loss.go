@@ -1,129 +1,49 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/record"
+	"tidemark/internal/recovery"
 )
 
-// lossAllowed tells whether committed records may go in this world: by unclean
-// elections, or when every copy is lost to power failures (see survivorsKept). They are
-// counted, nothing else is excused: the logs agree again afterwards, and what was
-// flushed is there.
-func (w *World) lossAllowed() bool { return w.cfg.Unclean || w.cfg.PowerLoss }
+// Committed records may be lost only in an election, and only for a cause. Each step suspends a few
+// checks for one replica or one partition, and ends by itself:
+//
+//	step             begins                                     ends
+//	lost tail        a log is shorter after a power loss        the replica has caught up
+//	lossy election   it is unclean, or a lost tail leaves the   a leader has taken its role
+//	                 anchor without committed records
+//	fork (fork.go)   that leader lacks committed records        for each replica, when it has truncated
+//
+// survivors.go checks that no disk had the lost records.
 
-// lossy is a ledger from which records have gone.
-type lossy struct {
-	unclean   map[model.LeaderEpoch]bool // elections outside ISR and ELR
-	fork      model.LeaderEpoch          // since which the ledger is another one
-	forked    bool
-	abandoned []committed  // see survivorsKept
-	lost      int          // batches
-	bare      model.Offset // start of the log that is the truth since then: below, the ledger may have a gap, or what that log never had
+// losses is the part of a ledger that decides whether a loss has a cause.
+type losses struct {
+	lostTail  map[int]bool // by broker
+	reports   map[model.BrokerID]recovery.Report
+	elections []lossyElection // whose winners have not led yet, oldest first
 }
 
-// excused: what this replica does is of before the last loss, or it follows and
-// has not cut yet what went. final looks at all of them.
-func (l *ledger) excused(leads bool, epoch model.LeaderEpoch) bool {
-	return l.forked && (!leads || epoch < l.fork)
+// lossyElection is an election whose winner may lack committed records.
+type lossyElection struct {
+	epoch    model.LeaderEpoch
+	unclean  bool
+	unproved []model.BrokerID // their reports do not prove that they extend the anchor
+	rivals   []model.BrokerID // like the winner, they are longer than the anchor
 }
 
-// newer tells whether somebody has led in a newer epoch already.
-func (l *ledger) newer(epoch model.LeaderEpoch) bool {
-	for e := range l.leaders {
-		if e > epoch {
-			return true
-		}
-	}
-	return false
-}
+// lossAllowed reports whether the next leader may lack committed records.
+func (l *ledger) lossAllowed() bool { return len(l.elections) > 0 }
 
-// uncleanUpTo tells whether an election since the last leadership was unclean: who
-// was elected may lead only now, in a later epoch.
-func (l *ledger) uncleanUpTo(epoch model.LeaderEpoch) bool {
-	last := model.NoLeaderEpoch
-	for e := range l.leaders {
-		if e < epoch {
-			last = max(last, e)
-		}
+// takeElections removes the elections that precede a leadership. A winner may first lead in a later epoch.
+func (l *ledger) takeElections(epoch model.LeaderEpoch) (taken []lossyElection) {
+	for l.lossAllowed() && l.elections[0].epoch <= epoch {
+		taken, l.elections = append(taken, l.elections[0]), l.elections[1:]
 	}
-	for e := range l.unclean {
-		if last < e && e <= epoch {
-			return true
-		}
-	}
-	return false
-}
-
-// survives lets a new leader's log be the truth, if it may: whatever else was
-// committed is lost. It returns whether the ledger follows this leader from now on.
-func (c *checker) survives(h *hosted, l *ledger, epoch model.LeaderEpoch) bool {
-	if !c.w.lossAllowed() && !c.electedOverEmptyLog(h, l) || l.forked && epoch < l.fork || l.newer(epoch) {
-		return false
-	}
-	cut := min(h.p.Log().End(), l.hw)
-	_ = c.scan(h, h.p.LogStart(), cut, func(b record.Batch) error {
-		err := l.see(b, false, c)
-		if err != nil {
-			cut = min(cut, b.BaseOffset())
-		}
-		return err
-	})
-	if cut >= l.hw && !l.uncleanUpTo(epoch) {
-		if l.forked && h.p.LogStart() > l.hw { // where it began before the last loss
-			l.bare = max(l.bare, h.p.LogStart())
-		}
-		return false
-	}
-	i := l.at(cut)
-	if h.p.LogStart() >= cut { // nothing was compared, and its first batch may begin below its start
-		i = l.at(min(cut, c.firstBatch(h)))
-	}
-	if lost := len(l.batches) - i; lost > 0 {
-		c.w.rare.hit(CommittedLost)
-		c.w.logf(&h.b.node, "leads %s in epoch %d without %d committed batches from %d on", h.tp, epoch, lost, cut)
-		l.lost += lost
-		c.abandon(l, l.batches[i:])
-	}
-	for _, b := range l.batches[i:] {
-		delete(l.where, producerSeq{b.id, b.seq})
-	}
-	l.batches = l.batches[:i]
-	l.forked, l.fork, l.hw, l.bare = true, epoch, cut, c.readable(h, h.p.LogStart())
-	h.verified = min(h.verified, cut)
-	for _, k := range c.w.clients.consumers {
-		if k.part == l.part {
-			k.offset, k.latest = min(k.offset, cut), model.NoOffset
-		}
-	}
-	return true
-}
-
-// firstBatch is where the batch begins that holds the log start.
-func (c *checker) firstBatch(h *hosted) model.Offset {
-	start := h.p.LogStart()
-	base := start
-	_ = c.scan(h, start, min(start+1, h.p.Log().End()), func(b record.Batch) error {
-		base = b.BaseOffset()
-		return nil
-	})
-	return base
-}
-
-// uncleanly notes an election of a replica that may not have everything.
-func (c *checker) uncleanly(tp part, o, n *metadata.Partition) bool {
-	if !c.w.cfg.Unclean || n.Recovery != metadata.Recovering || slices.Contains(o.ISR, n.Leader) {
-		return false
-	}
-	c.w.rare.hit(UncleanElected)
-	l := c.ledger(tp)
-	if l.unclean == nil {
-		l.unclean = map[model.LeaderEpoch]bool{}
-	}
-	l.unclean[n.LeaderEpoch] = true
-	return true
+	return taken
 }
 
 // opened checks that a log has all that was flushed before it was closed,
@@ -135,4 +55,76 @@ func (c *checker) opened(h *hosted, flushed model.Offset) {
 	if d := h.p.Log().Damages(); len(d) > 0 {
 		c.w.fail("FlushedSurvives: %s %s: %v", h.b.name, h.tp, d)
 	}
+	l := c.ledger(h.part)
+	if c.w.cfg.PowerLoss && h.b.lostPower && h.p.LogEnd() < h.b.lastEnds[h.part] {
+		l.lostTail[h.b.id] = true
+	}
+	l.reopened(h)
+	c.survivorsKept(h)
+}
+
+// reported records a replica's log during an outage. It reads the epochs from the log, so that a wrong report excuses nothing.
+func (c *checker) reported(h *hosted, r recovery.Report) {
+	r.Epochs = nil
+	for _, e := range h.p.Log().Epochs() {
+		if e.Start < r.End {
+			r.Epochs = append(r.Epochs, recovery.EpochStart{Epoch: e.Epoch, Start: e.Start})
+		}
+	}
+	c.ledger(h.part).reports[model.BrokerID(h.b.id)] = r
+}
+
+// anchor is the anchor among the logs reported in the current outage of p, or nil.
+func (l *ledger) anchor(p *metadata.Partition) *recovery.Candidate {
+	var candidates []recovery.Candidate
+	for _, id := range p.Replicas {
+		if r, ok := l.reports[id]; ok && r.LeaderEpoch == p.LeaderEpoch {
+			candidates = append(candidates, recovery.Candidate{Broker: id, Report: r})
+		}
+	}
+	return recovery.Anchor(p, candidates)
+}
+
+// provesExtension reports whether a report can show that the longer log contains the anchor, given that it does.
+func provesExtension(longer, anchor recovery.Log) bool {
+	epoch := model.NoLeaderEpoch // at the anchor's last offset
+	for _, e := range longer.Epochs[max(0, len(longer.Epochs)-recovery.MaxEpochs):] {
+		if e.Start < anchor.End {
+			epoch = e.Epoch
+		}
+	}
+	return epoch == anchor.LastEpoch && epoch != model.NoLeaderEpoch || longer.HighWatermark >= anchor.End
+}
+
+func (c *checker) isUnclean(o, n *metadata.Partition) bool {
+	return c.w.cfg.Unclean && n.Recovery == metadata.Recovering && !slices.Contains(o.ISR, n.Leader)
+}
+
+// noteElection records the cause, if the new leader of n may lack committed records.
+func (c *checker) noteElection(l *ledger, o, n *metadata.Partition) {
+	if c.isUnclean(o, n) {
+		c.w.rare.hit(UncleanElected)
+		l.elections = append(l.elections, lossyElection{epoch: n.LeaderEpoch, unclean: true})
+		return
+	}
+	anchor := l.anchor(o)
+	if anchor == nil {
+		return
+	}
+	c.staleWinnerIsLonger(l, o, n.Leader, anchor.Log)
+	if !l.lostTail[int(anchor.Broker)] || anchor.End >= l.hw {
+		return
+	}
+	e := lossyElection{epoch: n.LeaderEpoch}
+	for _, id := range slices.Sorted(maps.Keys(l.reports)) {
+		switch r := l.reports[id]; {
+		case r.LeaderEpoch != o.LeaderEpoch || r.End <= anchor.End || recovery.LastEligible(o, id):
+		case !provesExtension(r.Log, anchor.Log):
+			e.unproved = append(e.unproved, id)
+		case l.reports[n.Leader].End > anchor.End:
+			e.rivals = append(e.rivals, id)
+		}
+	}
+	c.w.logf(nil, "%s: the anchor ends at %d, %d was committed; reports %+v", l.tp, anchor.End, l.hw, l.reports)
+	l.elections = append(l.elections, e)
 }

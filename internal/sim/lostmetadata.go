@@ -75,7 +75,7 @@ func (h *hosted) restorePending() bool {
 // repeatDeletion stands for retention or an operator. A crash can take a log start offset back, and only the lost
 // metadata recorded that the segments below it were deleted.
 func (b *broker) repeatDeletion(h *hosted) model.Offset {
-	if !b.w.store.lost || b.w.now < b.w.cfg.Heal || b.w.check.ledger(h.part).excused(h.p.Leads()) {
+	if !b.w.store.lost || b.w.now < b.w.cfg.Heal || b.w.check.ledger(h.part).forked(h) {
 		return 0
 	}
 	return min(b.w.check.ledger(h.part).start, h.p.HighWatermark())

@@ -210,6 +210,14 @@ func (n *nemesis) strike(fault string) {
 		n.gray(fault, b, 3*second+w.upTo(15*second))
 	case "split-sites", "kill-site", "relax", "set-racks", "late-metadata":
 		n.strikeSite(fault, b)
+	case "set-min-isr":
+		w.setMinISR()
+	case "toggle-elr":
+		w.toggleELR()
+	case "late-minimum":
+		n.changeMinimumLate(b)
+	case "delete-records":
+		n.deleteRecords()
 	case "remove-segments":
 		n.removeSegments()
 	case "false-alarm":
@@ -433,11 +441,17 @@ func (n *nemesis) deleteRecords() {
 				continue
 			}
 			at := h.p.LogStart() + 1 + model.Offset(w.upTo(int64(limit-h.p.LogStart())))
+			if w.cfg.Emptying && w.chance(70) {
+				at = limit
+			}
 			w.logf(&b.node, "deletes records of %s before %d", h.tp, at)
 			w.check.deleted(h.part, at)
-			_, err := h.p.DeleteRecords(at)
-			b.trouble("delete records", err)
+			d, err := h.p.DeleteRecords(at)
+			failed := b.trouble("delete records", err)
 			b.perform(h)
+			if !failed {
+				b.awaitDeletion(h, d)
+			}
 			return
 		}
 	}

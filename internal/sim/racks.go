@@ -138,7 +138,7 @@ func (c *checker) racksChanged(before, img *metadata.Image) {
 func (c *checker) leftNarrowISR(tp part, before, img *metadata.Image, o, n *metadata.Partition) {
 	need := n.MinRacks(min(before.RackRule(tp.topic).InForce(), img.RackRule(tp.topic).InForce()))
 	onlyISRChanged := n.PartitionEpoch == o.PartitionEpoch+1 && n.Leader == o.Leader && slices.Equal(n.Replicas, o.Replicas)
-	if !c.w.cfg.ELR || need < 2 || !onlyISRChanged || img.RackSpan(n.ISR) >= need {
+	if !elrEnabled(before) || !elrEnabled(img) || need < 2 || !onlyISRChanged || img.RackSpan(n.ISR) >= need {
 		return
 	}
 	for _, id := range o.ISR {
@@ -154,19 +154,19 @@ func (c *checker) leftNarrowISR(tp part, before, img *metadata.Image, o, n *meta
 
 func isLeaderless(p *metadata.Partition) bool { return p.Leader == model.NoBroker }
 
-// committedInRacks is AckedRecordsSpanRacks and ELRCoversHighWatermark. A leader has just committed records. It
+// committedInRacks is AckedRecordsSpanRacks. A leader has just committed records. It
 // looks at the logs and at the controller's rule, and not at what the leader believes.
 func (c *checker) committedInRacks(h *hosted, l *ledger, epoch model.LeaderEpoch) {
 	w, img := c.w, c.w.quorum.image()
 	_, p, ok := img.PartitionByID(h.key())
-	if w.cfg.Racks == 0 || !ok || p.LeaderEpoch != epoch || w.lossAllowed() || h.b.img.Offset < c.racks.raisedAt {
+	if w.cfg.Racks == 0 || !ok || p.LeaderEpoch != epoch || h.b.img.Offset < c.racks.raisedAt {
 		return
 	}
-	c.holders(l, p.ELR, "ELRCoversHighWatermark")
 	racks := map[string]bool{}
 	for _, b := range w.brokers {
 		id := model.BrokerID(b.id)
-		if end, known := b.endOf(l.part); known && end >= l.hw || (!known || b.lossy) && slices.Contains(h.p.State().MaximalISR, id) {
+		end, known := b.endOf(l.part)
+		if known && end >= l.hw || (!known || b.lossy || l.lostTail[b.id]) && slices.Contains(h.p.State().MaximalISR, id) {
 			racks[w.rackOf(id)] = true
 		}
 	}

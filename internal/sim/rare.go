@@ -65,6 +65,9 @@ const (
 	TombstonePurged
 	ReplicaRebuilt
 	JoinWindowOpened
+	SavedToLostFound
+	DeletionConfirmed
+	DeletionForgotten
 	events
 )
 
@@ -80,7 +83,7 @@ var eventNames = [events]string{
 	"flushed-replica-elected", "below-own-high-watermark",
 	"duplicate-sent", "topic-made-again", "stray-removed", "unclean-elected", "committed-lost", "retained-by-size",
 	"retained-by-time", "leader-throttled", "follower-throttled", "compacted", "tombstone-purged", "replica-rebuilt",
-	"join-window-opened",
+	"join-window-opened", "saved-to-lost-found", "deletion-confirmed", "deletion-forgotten",
 }
 
 // Rare counts rare events.

@@ -1,18 +1,16 @@
 package sim
 
 import (
-	"cmp"
 	"slices"
 
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/record"
 	"tidemark/internal/recovery"
 )
 
 // The broker's decisions after a crash are the production rules of package recovery. This file
-// calls them where package broker does, and checks what the elections preserve.
+// calls them where package broker does.
 
 func (h *hosted) openRecovery() {
 	b := h.b
@@ -71,9 +69,7 @@ func (b *broker) logReports() (reports []recovery.Report) {
 		if _, p, ok := b.img.PartitionByID(h.key()); ok && p.Leader == model.NoBroker && b.disk.failed == nil {
 			r := recovery.Report{Partition: h.key(), LeaderEpoch: p.LeaderEpoch, Dir: b.dir, Log: h.p.LogSummary()}
 			reports = append(reports, h.recovery.Report(r, h.missing))
-			if recovery.LastEligible(p, model.BrokerID(b.id)) {
-				b.w.check.ledger(h.part).noteAnchor(r)
-			}
+			b.w.check.reported(h, r)
 		}
 	}
 	return reports
@@ -107,48 +103,4 @@ func (w *World) giveUpReplacedDisks() {
 			w.clients.ask("elect", election, func(any, error) {})
 		}
 	}
-}
-
-// noteAnchor keeps the longest log that a last eligible replica has reported in the latest outage.
-// The controller may choose either of two equally long logs, so an empty one wins a tie.
-func (l *ledger) noteAnchor(r recovery.Report) {
-	newer, longer := cmp.Compare(r.LeaderEpoch, l.anchor.LeaderEpoch), cmp.Compare(r.End, l.anchor.End)
-	if order := cmp.Or(newer, longer); order > 0 || order == 0 && r.LastEpoch == model.NoLeaderEpoch {
-		l.anchor = r
-	}
-}
-
-// electedOverEmptyLog recognizes a documented limit of the best-log election: an anchor whose records are all
-// deleted has no last epoch, so a log that reaches its end wins even if it has diverged.
-func (c *checker) electedOverEmptyLog(h *hosted, l *ledger) bool {
-	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
-	allDeleted := l.anchor.LastEpoch == model.NoLeaderEpoch && l.anchor.End >= l.hw && l.start >= l.hw
-	return ok && p.Recovery == metadata.Recovering && allDeleted && h.p.LogEnd() >= l.anchor.End
-}
-
-// abandon notes committed batches that a new leader lacks, and that every follower will
-// therefore truncate.
-func (c *checker) abandon(l *ledger, batches []committed) {
-	l.abandoned = append(l.abandoned, batches...)
-	for _, b := range c.w.brokers {
-		if h := b.find(l.tp); h != nil && h.topic == l.topic {
-			c.survivorsKept(h)
-		}
-	}
-}
-
-// survivorsKept is SurvivingRecordsKept: unless unclean elections are enabled, no replica holds a
-// committed batch that an election has abandoned. A stopped replica is checked when it is opened.
-func (c *checker) survivorsKept(h *hosted) {
-	l := c.ledger(h.part)
-	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
-	if c.w.cfg.Unclean || len(l.abandoned) == 0 || !ok || !slices.Contains(p.Replicas, model.BrokerID(h.b.id)) {
-		return
-	}
-	_ = c.scan(h, h.p.LogStart(), h.p.Log().End(), func(b record.Batch) error {
-		if got := committedOf(b); got.next > l.start && slices.Contains(l.abandoned, got) {
-			c.w.fail("SurvivingRecordsKept: %s: committed batch %+v survives on %s, but the new leader lacks it", l.tp, got, h.b.name)
-		}
-		return nil
-	})
 }

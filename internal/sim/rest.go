@@ -78,6 +78,9 @@ func (c *checker) unequal(tp part, p *metadata.Partition) string {
 		if hw, end := h.p.HighWatermark(), h.p.Log().End(); hw != l.hw || end != l.hw {
 			return fmt.Sprintf("%s: broker %d has high watermark %d and end %d of %d", tp, id, hw, end, l.hw)
 		}
+		if l.lossAllowed() || l.forked(h) {
+			return fmt.Sprintf("%s: broker %d is still exempt from checks after a loss", tp, id)
+		}
 		if h.p.LastStable() != l.hw {
 			return fmt.Sprintf("%s: broker %d has an open transaction at %d", tp, id, h.p.LastStable())
 		}

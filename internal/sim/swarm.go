@@ -39,7 +39,7 @@ type Swarm struct {
 	Unclean   bool // unclean.leader.election.enable
 	PowerLoss bool // a crash may take what is unsynced, although nothing waits for a flush
 
-	ELR    bool  // eligible.leader.replicas.version is 1
+	ELR    bool  // eligible.leader.replicas.version is 1 at first
 	Skew   int64 // of each clock, at most
 	Copies int   // percent of produce requests that are sent twice
 
@@ -54,6 +54,10 @@ type Swarm struct {
 	Phases                phaseScript
 
 	RackSwarm
+
+	// InheritsMinISR makes MinISR the controllers' default instead of a topic config. The brokers use it only once ELR is enabled.
+	InheritsMinISR bool
+	Emptying       bool // most deletions reach the high watermark
 
 	Handovers bool // the brokers list handover.Feature
 
@@ -97,7 +101,7 @@ func drawSwarm(r *rand.Rand) Swarm {
 		s.Faults = append(s.Faults, "blackout")
 	}
 	keeps := r.IntN(3)
-	s.Compaction = keeps == 1 && !s.Unclean && !s.PowerLoss
+	s.Compaction = keeps == 1 && !s.Unclean
 	s.Retention, s.Throttle = keeps == 0 || s.Compaction && s.FollowerReads, pick(0, 0, 200, 1000)
 	for _, f := range allFaults {
 		if r.IntN(5) < 2 {

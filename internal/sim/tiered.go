@@ -157,7 +157,7 @@ func (b *broker) expire(h *hosted) {
 // expiryWaitsForISR checks that every ISR member has had a log start offset beyond an expiring segment.
 // After a loss, the segment may belong to an abandoned history instead.
 func (c *checker) expiryWaitsForISR(h *hosted, s tier.Segment) {
-	if s.State != tier.CopyFinished || c.ledger(h.part).forked {
+	if s.State != tier.CopyFinished || c.ledger(h.part).mayBeAbandoned(s) {
 		return
 	}
 	for _, id := range h.p.State().ISR {
@@ -210,7 +210,7 @@ func (b *broker) offload(h *hosted) {
 		w.logf(&b.node, "local retention: %s is local from %d", h.tp, h.p.LocalStart())
 		w.check.oneStore(b, "deletes local segments")
 		w.check.remoteRange(h, "CopiedBeforeDeleted")
-		if !w.check.ledger(h.part).forked && w.chance(20) {
+		if !w.check.ledger(h.part).forked(h) && w.chance(20) {
 			w.check.abortsAreListed(h)
 		}
 	}
@@ -220,7 +220,7 @@ func (b *broker) offload(h *hosted) {
 // remoteRange checks that the store has the committed records that a replica no longer has.
 func (c *checker) remoteRange(h *hosted, invariant string) {
 	l := c.ledger(h.part)
-	if h.b.disk.failed != nil || l.excused(h.p.Leads()) {
+	if h.b.disk.failed != nil || l.forked(h) {
 		return
 	}
 	if err := c.agree(h, l, h.p.LogStart(), h.p.LocalStart(), false); err != nil {

@@ -42,7 +42,7 @@ func (b *broker) randomRetention(h *hosted, l tier.Leader, start model.Offset) m
 // retentionIsExact compares a plan that expires [from, to) with the ledger.
 func (c *checker) retentionIsExact(h *hosted, in tier.Leader, from, to model.Offset) {
 	l := c.ledger(h.part)
-	if l.forked {
+	if l.forked(h) {
 		return
 	}
 	bytes := func(from, to model.Offset) (n int64) {
@@ -152,7 +152,7 @@ func (c *checker) objectsAreDeleted(of part) {
 		needed = func(s tier.Segment) bool {
 			// An unfinished upload stays until others cover it. The segments of an abandoned lineage stay for their retention.
 			return !in.Purge && s.End > v.LogStart && s.State != tier.DeleteStarted &&
-				(s.State == tier.CopyFinished || s.End > v.RemoteEnd || c.ledger(of).forked)
+				(s.State == tier.CopyFinished || s.End > v.RemoteEnd || c.ledger(of).mayBeAbandoned(s))
 		}
 	}
 	apply := func(state tier.State, all []tier.Segment) {

@@ -236,7 +236,7 @@ func (b *broker) applyPhase(prev *metadata.Image) {
 
 // lossIsNamed is DisablingLosesOnlyWhatItNames, for a replica that drops its remote range.
 func (c *checker) lossIsNamed(h *hosted) {
-	if named := c.ledger(h.part).start; h.p.LocalStart() > named && !c.w.lossAllowed() {
+	if named := c.ledger(h.part).start; h.p.LocalStart() > named && !c.ledger(h.part).lossAllowed() && !c.ledger(h.part).forked(h) {
 		c.w.fail("DisablingLosesOnlyWhatItNames: %s %s: drops the offsets below %d, named were those below %d",
 			h.b.name, h.tp, h.p.LocalStart(), named)
 	}

@@ -59,7 +59,7 @@ func (c *checker) uploadIsStable(h *hosted, base, end model.Offset) {
 	if end > h.p.HighWatermark() {
 		c.w.fail("UploadsAreStable: %s %s: uploads up to %d, high watermark is %d", h.b.name, h.tp, end, h.p.HighWatermark())
 	}
-	for i := l.at(base); !l.forked && i < l.at(end); i++ {
+	for i := l.at(base); !l.forked(h) && i < l.at(end); i++ {
 		txn := l.batches[i]
 		if !txn.beginsTxn {
 			continue

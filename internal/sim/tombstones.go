@@ -14,7 +14,7 @@ const holdForever = 1_000_000 * second
 // holds either that tombstone or no record of the key.
 func (c *checker) deletedKeysStayDeleted(h *hosted) {
 	t, hw := c.ledger(h.part).table, h.p.HighWatermark()
-	if t == nil || h.b.disk.failed != nil {
+	if t == nil || h.b.disk.failed != nil || c.ledger(h.part).forked(h) {
 		return
 	}
 	var last [256]model.Offset // by key: the offset after its last record
@@ -63,12 +63,13 @@ func (c *checker) tombstonesWaitForReplicas(h *hosted) {
 func (b *broker) Suspect(*partition.Partition, model.Offset, string) {}
 
 // Removing implements partition.Keeper as package logdir does.
-func (b *broker) Removing(p *partition.Partition, _ model.Offset, why replica.Reason) {
+func (b *broker) Removing(p *partition.Partition, off model.Offset, why replica.Reason) {
+	h := b.find(p.TP())
 	if why != replica.ReasonMissedTombstones {
+		b.w.check.savedFrom(h, off)
 		return
 	}
 	b.w.rare.hit(ReplicaRebuilt)
-	h := b.find(p.TP())
 	b.w.logf(&b.node, "rebuilds %s", h.tp)
 	h.missing, h.emptying = max(h.missing, p.HighWatermark()), true
 	b.checkpointAll()

@@ -105,6 +105,12 @@ func newWorld(seed uint64, keepLog bool, adjust func(*Swarm)) *World {
 	if seed&handoverSeeds != 0 {
 		w.cfg.addHandovers()
 	}
+	if seed&minimumSeeds != 0 {
+		w.cfg.addMinimumChanges(w.rng)
+	}
+	if seed&emptyingSeeds != 0 {
+		w.cfg.addEmptying(w.rng)
+	}
 	if adjust != nil {
 		adjust(&w.cfg)
 	}

@@ -165,7 +165,7 @@ func (b *bench) test(pkg string) (verdict, error) {
 	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-failfast", "-timeout=" + patience.String(),
 		"-exec=env TIDEMARK_INTEGRATION=1 prlimit --data=" + memory, "./internal/" + pkg}
 	if pkg == simulator {
-		args = append(args, "-run=^(TestCluster$|TestGray|TestHandovers|TestNoAction|TestPipelined|TestMinRacks)",
+		args = append(args, "-run=^(TestCluster$|TestGray|TestHandovers|TestNoAction|TestPipelined|TestMin|TestEmptiedLogs|TestPowerLoss)",
 			"-seeds="+strconv.Itoa(b.seeds))
 	}
 	if pkg == histories {

@@ -1,0 +1,95 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/partition"
+	"tidemark/internal/purgatory"
+	"tidemark/internal/recovery"
+)
+
+// emptyingSeeds is the bit of the seeds in which DeleteRecords empties logs that are mostly idle.
+const emptyingSeeds = 1 << 36
+
+// addEmptying removes the idempotent producers, because a deletion must leave their last batches.
+func (s *Swarm) addEmptying(r *rand.Rand) {
+	s.Emptying, s.Producers, s.WeakAcks = true, 0, true
+	s.ThinkMax *= 1 + r.Int64N(30)
+	s.Faults = append(s.Faults, "delete-records", "delete-records", "delete-records", "kill", "blackout")
+}
+
+// deletion is what DeleteRecords has confirmed for a partition, and what the replicas know of it.
+type deletion struct {
+	confirmed model.Offset
+	epoch     model.LeaderEpoch    // of the leader that confirmed it
+	reached   map[int]model.Offset // by broker: the highest log start offset that it ever had
+	known     map[int]model.Offset // by broker: the log start offset that it must remember
+}
+
+func (d *deletion) learned(h *hosted, start model.Offset) {
+	d.known[h.b.id] = max(d.known[h.b.id], start)
+}
+
+// reopened accepts that a crash takes a replica back to its checkpoint, as in Kafka.
+func (d *deletion) reopened(h *hosted) { d.known[h.b.id] = h.b.starts[h.tp] }
+
+// awaitDeletion waits for the low watermark, as the DeleteRecords API does.
+func (b *broker) awaitDeletion(h *hosted, d partition.Deleted) {
+	b.w.check.ledger(h.part).deletion.learned(h, d.Before)
+	if d.Before == h.p.LogEnd() && h.p.LogSummary().LastEpoch == model.NoLeaderEpoch {
+		b.w.fail("EmptiedLogKeepsItsEpoch: %s %s: no leader epoch before offset %d", b.name, h.tp, d.Before)
+	}
+	r := b.purgatory.NewRequest(1, time.Now().Add(1000*time.Hour), func(r *purgatory.Request) {
+		if r.Outcome(0) == purgatory.Reached {
+			b.w.check.deletionConfirmed(h, d)
+		}
+	})
+	var ready purgatory.Ready
+	h.p.AwaitDeleted(d, r, 0, &ready)
+	_ = r.Park(&ready)
+	ready.Run()
+}
+
+// deletionConfirmed is DeletionWaitsForReplicas: every replica that the leader considers live has deleted the records.
+func (c *checker) deletionConfirmed(h *hosted, done partition.Deleted) {
+	d := &c.ledger(h.part).deletion
+	c.w.rare.hit(DeletionConfirmed)
+	c.w.logf(&h.b.node, "confirms the deletion of %s before %d", h.tp, done.Before)
+	for _, id := range h.state.Replicas {
+		if start := d.reached[int(id)]; h.b.img.IsActive(id) && start < done.Before {
+			c.w.fail("DeletionWaitsForReplicas: %s %s: confirms %d, broker %d starts at %d", h.b.name, h.tp, done.Before, id, start)
+		}
+	}
+	if done.Before > d.confirmed {
+		d.confirmed, d.epoch = done.Before, done.Epoch
+	}
+}
+
+// deletionStays is ConfirmedDeletionStays: deleted records return only with a leader that has not learned of the deletion,
+// or that crashed before it checkpointed its log start offset.
+func (c *checker) deletionStays(h *hosted, d *deletion) {
+	start := h.p.LogStart()
+	d.reached[h.b.id] = max(d.reached[h.b.id], start)
+	d.known[h.b.id] = min(d.known[h.b.id], h.p.LogEnd()) // truncated offsets are used again
+	if leads, epoch := h.p.Leads(); !leads || epoch < d.epoch || start >= d.confirmed {
+		return
+	}
+	if start < d.known[h.b.id] {
+		c.w.fail("ConfirmedDeletionStays: %s %s: leads from offset %d, deleted was up to %d", h.b.name, h.tp, start, d.confirmed)
+	}
+	c.w.rare.hit(DeletionForgotten)
+	d.confirmed = start
+}
+
+// staleWinnerIsLonger is ConfirmedDeletionStays for a best-log election: a stale replica that has missed a deletion
+// wins only for records that the anchor lacks.
+func (c *checker) staleWinnerIsLonger(l *ledger, p *metadata.Partition, winner model.BrokerID, anchor recovery.Log) {
+	missed := l.deletion.known[int(winner)] < l.deletion.confirmed
+	if missed && !recovery.LastEligible(p, winner) && l.reports[winner].End <= anchor.End {
+		c.w.fail("ConfirmedDeletionStays: %s: broker %d has missed the deletion up to %d, and wins without a longer log",
+			l.tp, winner, l.deletion.confirmed)
+	}
+}

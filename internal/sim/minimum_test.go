@@ -1,0 +1,24 @@
+package sim
+
+import (
+	"runtime/debug"
+	"testing"
+)
+
+// TestMinimumChanges mixes changes of min.insync.replicas and of the ELR feature with all other faults. It takes a tenth of -seeds.
+func TestMinimumChanges(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	var total minimumCounts
+	for i := range uint64(max(60, *seedsFlag/10)) {
+		seed := minimumSeeds + *firstFlag + i
+		w := NewWorld(seed, false)
+		w.check.minimum = total
+		if err := w.Run(); err != nil {
+			t.Errorf("go test ./internal/sim -run TestCluster -seed=%d\n\t%v", seed, err)
+		}
+		total = w.check.minimum
+	}
+	if t.Logf("%+v", total); min(total.raised, total.lowered, total.enabled, total.disabled) == 0 {
+		t.Error("a kind of change never occurred")
+	}
+}
