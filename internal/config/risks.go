@@ -1,9 +1,6 @@
 package config
 
-import (
-	"fmt"
-	"net"
-)
+import "fmt"
 
 // RiskWarnings names valid settings that endanger records or passwords.
 func (c *Config) RiskWarnings() (warnings []string) {
@@ -28,8 +25,7 @@ func (c *Config) RiskWarnings() (warnings []string) {
 
 func (c *Config) exposesPasswords() bool {
 	h := c.HTTP
-	host, _, _ := net.SplitHostPort(h.Address)
-	if h.Off || h.TLS != nil || host == "localhost" || net.ParseIP(host).IsLoopback() {
+	if h.isLocal() || h.TLS != nil {
 		return false
 	}
 	return h.Users != nil || h.MetricsUsers != nil || c.Console.Listener.Protocol.SASL() // the web console's sign-in

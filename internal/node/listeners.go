@@ -130,6 +130,7 @@ func (n *Node) listenHTTP() error {
 	}
 	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.http = admin.Server(n.guardHTTP(handler, acls))
+	n.http.ErrorLog = admin.ErrorLog(n.o.Log.With("logger", "http"))
 	l = admin.LimitConnections(n.http, l, n.files.http)
 	if side := n.certs.endpoints[config.HTTPListener]; side != nil {
 		l = tls.NewListener(l, side.Server())

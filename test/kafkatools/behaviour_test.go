@@ -3,10 +3,8 @@ package kafkatools
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -89,30 +87,6 @@ func TestInitScript(t *testing.T) {
 	_ = server.Process.Signal(syscall.SIGTERM)
 	if r := stopped(); r.code != 0 {
 		t.Errorf("%+v", r)
-	}
-}
-
-func TestDaemon(t *testing.T) {
-	t.Setenv("LOG_DIR", "")
-	l := newLinks(t)
-	plain, _ := singleNode(t, l)
-	r := l.run(t, "kafka-server-start.sh -daemon server.properties")
-	pid, _ := strconv.Atoi(regexp.MustCompile(`\d+`).FindString(r.errs))
-	if r.code != 0 || pid == 0 {
-		t.Fatalf("%+v", r)
-	}
-	t.Cleanup(func() {
-		_ = syscall.Kill(pid, syscall.SIGKILL)
-		wait.For(t, patience, func() error { // until it cannot write to the directory any more
-			if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil && !strings.Contains(string(stat), ") Z ") {
-				return fmt.Errorf("process %d is still running", pid)
-			}
-			return nil
-		})
-	})
-	l.expect(t, "kafka-cluster.sh cluster-id -b "+cluster.Loopback(plain), 0, "Cluster ID: ")
-	if log, err := os.ReadFile(filepath.Join(string(l), "logs", "kafkaServer.out")); len(log) == 0 {
-		t.Errorf("the log is empty: %v", err)
 	}
 }
 

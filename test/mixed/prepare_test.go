@@ -60,7 +60,7 @@ func TestPrepareAndUpgradeKRaftVersion(t *testing.T) {
 	consumeQueue("before")
 
 	run(false, `delete: topology \(streams\)`, "migrate", "prepare", "--yes")
-	run(false, `(?s)Blockers:.*delete: topology \(streams\)`, "migrate", "check")
+	run(false, `(?s)Blockers:.*delete: topology \(streams\).*Prepare monitoring`, "migrate", "check")
 	wantLevels(t, cl, 2, 1, 0)
 
 	early := c.Join(2, "controller.quorum.bootstrap.servers="+c.Controllers())

@@ -1,13 +1,7 @@
 package kafkatools
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"syscall"
 
 	"tidemark/internal/cli/command"
 )
@@ -33,21 +27,5 @@ func runServer(ctx context.Context, c *call) error {
 	if args = append(args, file); !c.has("daemon") {
 		return c.runNative(ctx, args...)
 	}
-	// Kafka's default is a directory of its installation, which Tidemark does not have.
-	dir := cmp.Or(command.LookupEnv(c.env.Environ, "LOG_DIR"), "logs")
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return err
-	}
-	log, err := os.Create(filepath.Join(dir, "kafkaServer.out"))
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	daemon := &exec.Cmd{Path: c.env.Self, Args: append([]string{"tidemark"}, args...), Env: c.env.Environ, Stdout: log, Stderr: log,
-		SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
-	if err := daemon.Start(); err != nil {
-		return err
-	}
-	fmt.Fprintf(c.env.Err, "Started process %d, which logs to %s\n", daemon.Process.Pid, log.Name())
-	return daemon.Process.Release()
+	return startDaemon(c.env, args, daemonWait)
 }

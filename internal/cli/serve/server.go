@@ -64,7 +64,10 @@ func runServer(ctx context.Context, env command.Env, file string, f serverFlags)
 	if err != nil {
 		return err
 	}
-	for _, w := range slices.Concat(cfg.Warnings, cfg.RoleWarnings(), cfg.RiskWarnings()) {
+	if env.Catch != nil { // the node has the process to itself
+		slog.SetDefault(log) // for libraries, including those that use package log
+	}
+	for _, w := range slices.Concat(cfg.Warnings, cfg.RoleWarnings(), cfg.RiskWarnings(), cfg.JVMWarnings()) {
 		log.Warn(w)
 	}
 	if idle := cfg.Idle(); len(idle) > 0 {
@@ -80,6 +83,7 @@ func runServer(ctx context.Context, env command.Env, file string, f serverFlags)
 	if err != nil {
 		return err
 	}
+	command.ReportStarted(env)
 	if err := untilStopped(env, n, log, hup, out.losses, cfg.Broker); err != nil {
 		log.Error("stopping after a fatal error", "err", err)
 		n.Kill()

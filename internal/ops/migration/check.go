@@ -38,6 +38,7 @@ func Check(ctx context.Context, a *ops.Admin, support BrokerSupport) (*Readiness
 	if m.hidden != nil {
 		c.Blockers = append(c.Blockers, m.hidden.Error())
 	}
+	c.addMonitoringStep()
 	c.checkFeatures()
 	if err := checkGroupTypes(ctx, a, m); err != nil {
 		c.Blockers = append(c.Blockers, err.Error())
@@ -61,6 +62,15 @@ func Check(ctx context.Context, a *ops.Admin, support BrokerSupport) (*Readiness
 	minISR, err := a.MinISRs(ctx, m.image)
 	c.checkPartitions(minISR)
 	return c, err
+}
+
+// addMonitoringStep is not part of Status.plan, because the cluster does not show whether the step is done.
+func (c *Readiness) addMonitoringStep() {
+	if slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Software == RunsKafka }) {
+		c.Steps = slices.Insert(c.Steps, 0, "Prepare monitoring: JMX, Java agents, metric reporters and log4j files end on each "+
+			"node that you switch. Set tidemark.http.listener to an address where Prometheus can scrape /metrics; the default "+
+			"is loopback.")
+	}
 }
 
 func (c *Readiness) checkFeatures() {
