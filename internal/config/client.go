@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -19,7 +20,7 @@ type Client struct {
 	Protocol Protocol
 	TLS      transport.Settings // if Protocol requires it
 	Login    Credentials        // likewise
-	Warnings []string           // about librdkafka's TLS properties
+	Warnings []string           // about security options that have no effect
 }
 
 // LoadClient parses client settings and returns an error if the requested security is not
@@ -32,6 +33,7 @@ func LoadClient(s Source) (*Client, error) {
 	if err := resolve(set, s.Environ); err != nil {
 		return nil, err
 	}
+	written := maps.Clone(set)
 	translateLibrdkafka(set)
 	c := &Client{ID: set["client.id"].Value, Rack: set["client.rack"].Value, Servers: set["bootstrap.servers"].Value,
 		Protocol: Plaintext}
@@ -45,6 +47,10 @@ func LoadClient(s Source) (*Client, error) {
 		if c.Login, err = clientLogin(set, s.Name, jaasFileOf(s.Environ)); err != nil {
 			return nil, err
 		}
+	}
+	c.Warnings = append(c.ignoredProperties(written), c.Login.warnings...)
+	if c.Protocol.TLS() || c.Login.Retriever != nil {
+		c.Warnings = append(c.Warnings, jvmStoreWarnings(s.Environ)...)
 	}
 	own := map[string]Setting{} // the ssl.* settings, which clients share with nodes
 	var errs []error
@@ -100,7 +106,7 @@ func clientLogin(set map[string]Setting, file string, modulesOf *jaasFile) (out 
 		}
 	}
 	if m.Value == sasl.OAuthBearer {
-		return clientToken(set, file)
+		return clientToken(set, file, modulesOf)
 	}
 	if user, password := set["sasl.username"].Value, set["sasl.password"].Value; text.Value == "" && user != "" && password != "" {
 		return Credentials{Mechanism: m.Value, User: user, Password: auth.NewSecret(password)}, nil
@@ -124,16 +130,23 @@ func clientLogin(set map[string]Setting, file string, modulesOf *jaasFile) (out 
 const tokenRetries = 6
 
 // clientToken reads where a client gets its token.
-func clientToken(set map[string]Setting, file string) (out Credentials, err error) {
+func clientToken(set map[string]Setting, file string, modulesOf *jaasFile) (out Credentials, err error) {
 	e, text := jaas.Entry{}, set[jaasKey]
+	var fileErr error
 	if text.Value != "" {
 		if e, err = moduleOf(sasl.OAuthBearer, text.Value); err != nil {
 			return out, fmt.Errorf("%s: %s: %w", text.From, jaasKey, err)
 		}
+	} else if modulesOf != nil {
+		if e, fileErr = modulesOf.module(modules[sasl.OAuthBearer], "KafkaClient"); fileErr != nil {
+			e = jaas.Entry{} // the properties may suffice
+		}
 	}
-	out.Mechanism = sasl.OAuthBearer
-	if out.Retriever, err = (values{set: set}).of("", "").tokenRetriever(e, tokenRetries); err != nil {
-		err = fmt.Errorf("%s: %w", file, err)
+	if out, err = (values{set: set}).of("", "").tokenCredentials(e, tokenRetries); err != nil {
+		return out, errors.Join(fileErr, fmt.Errorf("%s: %w", file, err))
 	}
-	return out, err
+	if fileErr != nil {
+		out.warnings = append(out.warnings, fmt.Sprintf("ignoring the JAAS file: %v", fileErr))
+	}
+	return out, nil
 }

@@ -20,8 +20,8 @@ var librdkafkaNames = map[string]string{
 	oauthPrefix + "client.secret": oauthPrefix + "client.credentials.client.secret",
 }
 
-// IsLibrdkafkaTLS reports whether a client property is librdkafka's name for a certificate or key.
-func IsLibrdkafkaTLS(name string) bool {
+// isLibrdkafkaTLS reports whether a client property is librdkafka's name for a certificate or key.
+func isLibrdkafkaTLS(name string) bool {
 	return slices.Contains([]string{"ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location", "ssl.certificate.pem",
 		"ssl.key.location", "ssl.key.pem"}, name)
 }

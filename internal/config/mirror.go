@@ -40,6 +40,18 @@ func (c *Config) MirrorClient(s mirror.Settings) (*Client, error) {
 	return client, nil
 }
 
+// MirrorWarnings names the security options in a mirror's credentials that have no effect. MirrorPeer reports any error.
+func (c *Config) MirrorWarnings(s mirror.Settings) (warnings []string) {
+	client, err := c.MirrorClient(s)
+	if err != nil {
+		return nil
+	}
+	for _, w := range client.Warnings {
+		warnings = append(warnings, s.Credentials+".properties: "+w)
+	}
+	return warnings
+}
+
 // MirrorPeer is MirrorClient for peer.Dial.
 func (c *Config) MirrorPeer(s mirror.Settings) (peer.Options, error) {
 	client, err := c.MirrorClient(s)

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/auth/bearer"
 	"tidemark/internal/auth/jaas"
+	"tidemark/internal/auth/sasl"
 	"tidemark/internal/setting"
 )
 
@@ -35,9 +36,9 @@ var retrievers = []string{"", "org.apache.kafka.common.security.oauthbearer.Defa
 	"org.apache.kafka.common.security.oauthbearer.ClientCredentialsJwtRetriever",
 	"org.apache.kafka.common.security.oauthbearer.FileJwtRetriever"}
 
-// tokenRetriever configures how a client or node retrieves its OAUTHBEARER token. The JAAS options are the
+// tokenCredentials configures how a client or node retrieves its OAUTHBEARER token. The JAAS options are the
 // legacy form of the same settings.
-func (s scope) tokenRetriever(e jaas.Entry, retries int) (*bearer.Retriever, error) {
+func (s scope) tokenCredentials(e jaas.Entry, retries int) (out Credentials, err error) {
 	get := func(key, option string) string {
 		if v, _ := s.find(oauthPrefix + key); v != "" {
 			return v
@@ -50,15 +51,28 @@ func (s scope) tokenRetriever(e jaas.Entry, retries int) (*bearer.Retriever, err
 	class, name := s.find(oauthPrefix + "jwt.retriever.class")
 	switch {
 	case !slices.Contains(retrievers, class):
-		return nil, fmt.Errorf("%s: %s=%s is not supported: remove the line and set %[4]sclient.credentials.client.id and "+
+		return out, fmt.Errorf("%s: %s=%s is not supported: remove the line and set %[4]sclient.credentials.client.id and "+
 			"….client.secret, or point %[4]stoken.endpoint.url at a token file that another "+
 			"program refreshes", s.from(name), name, class, oauthPrefix)
 	case err != nil || !slices.Contains([]string{"file", "https", "http"}, u.Scheme):
-		return nil, s.noToken("token.endpoint.url=https://…", "a file: or https: token endpoint URL")
+		return out, s.noToken("token.endpoint.url=https://…", "a file: or https: token endpoint URL")
 	case u.Scheme != "file" && (g.ID == "" || g.Secret.Empty()):
-		return nil, s.noToken("client.credentials.client.id=… and ….client.secret=…", "client credentials for "+u.Host)
+		return out, s.noToken("client.credentials.client.id=… and ….client.secret=…", "client credentials for "+u.Host)
 	}
-	return bearer.NewRetriever(g), nil
+	out.extensions, out.warnings = s.extensions(e)
+	out.warnings = append(out.warnings, ignoredOptions(sasl.OAuthBearer, e)...)
+	switch strings.ToLower(s.clientOnly(urlEncodeKey)) {
+	case "", "false":
+	case "true":
+		g.URLEncode = true
+	default:
+		out.warnings = append(out.warnings, "ignoring "+urlEncodeKey+": expected true or false")
+	}
+	if g.TLS, err = endpointTLS(e, u); err != nil {
+		out.warnings = append(out.warnings, fmt.Sprintf("ignoring the ssl.* options for the token endpoint: %v", err))
+	}
+	out.Mechanism, out.Retriever = sasl.OAuthBearer, bearer.NewRetriever(g)
+	return out, nil
 }
 
 func (s scope) noToken(line, what string) error {

@@ -36,6 +36,9 @@ type Credentials struct {
 	Password        auth.Secret
 	Token           bool              // User is the id of a delegation token
 	Retriever       *bearer.Retriever // of OAUTHBEARER, in place of the others
+
+	extensions map[string]string // of OAUTHBEARER
+	warnings   []string          // about options that have no effect
 }
 
 // modules are the login modules that a mechanism can have.
@@ -75,6 +78,9 @@ func (c *Config) logins(v values) error {
 			!slices.ContainsFunc(enabled, func(m Mechanism) bool { return m.Name == own.Mechanism }) {
 			err = fmt.Errorf("%s: %s=%s is not enabled on listener %s, so nodes could not authenticate to each other",
 				v.from(r.key), r.key, own.Mechanism, r.Listener)
+		}
+		for _, w := range own.warnings {
+			c.Warnings = append(c.Warnings, "listener "+r.Listener+": "+w)
 		}
 		c.Credentials[r.Listener], errs = own, append(errs, err)
 	}
@@ -215,9 +221,7 @@ func (v values) credentials(listener, key string) (out Credentials, err error) {
 		return out, err
 	}
 	if m == sasl.OAuthBearer {
-		out.Mechanism = m
-		out.Retriever, err = s.tokenRetriever(e, 0)
-		return out, err
+		return s.tokenCredentials(e, 0)
 	}
 	out = credentialsIn(m, e)
 	if out.User == "" || out.Password.Empty() {
@@ -228,7 +232,8 @@ func (v values) credentials(listener, key string) (out Credentials, err error) {
 }
 
 func credentialsIn(m string, e jaas.Entry) Credentials {
-	return Credentials{Mechanism: m, User: e.Option("username"), Password: e.Options["password"], Token: e.Option("tokenauth") == "true"}
+	return Credentials{Mechanism: m, User: e.Option("username"), Password: e.Options["password"], Token: e.Option("tokenauth") == "true",
+		warnings: ignoredOptions(m, e)}
 }
 
 // Begin starts a SASL client exchange with these credentials.
@@ -237,7 +242,7 @@ func (c Credentials) Begin() sasl.Client {
 		return sasl.ScramClient(h, c.User, c.Password, c.Token)
 	}
 	if c.Retriever != nil {
-		return sasl.OAuthClient(func() (string, error) { return c.Retriever.Token(time.Now()) })
+		return sasl.OAuthClient(func() (string, error) { return c.Retriever.Token(time.Now()) }, c.extensions)
 	}
 	return sasl.PlainClient(c.User, c.Password)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,8 +24,10 @@ const sourceResponseMax = 16 << 20
 // openMirrorSync subscribes the metadata sync of cluster mirrors to the metadata.
 func (b *brokers) openMirrorSync(o Options, id identity) {
 	clientID := fmt.Sprintf("tidemark-mirror-sync-%d", b.cfg.NodeID)
+	log := o.Log.With("logger", "mirror")
+	var warned sync.Map // the credentials are read for every connection
 	b.mirrorSync = metasync.New(metasync.Config{Self: b.cfg.NodeID, ClusterID: id.cluster, Image: b.observer.Image,
-		Log:          o.Log.With("logger", "mirror"),
+		Log: log, SourceWarnings: b.cfg.MirrorWarnings,
 		LastProduced: func() map[string]time.Time { return b.broker.LastProduced() },
 		Local: func() (*ops.Admin, error) {
 			e, ok := b.observer.Image().Endpoint(b.cfg.NodeID, b.cfg.InterBrokerListener)
@@ -37,6 +40,11 @@ func (b *brokers) openMirrorSync(o Options, id identity) {
 			options, err := b.cfg.MirrorPeer(s)
 			if err != nil {
 				return nil, err
+			}
+			for _, w := range b.cfg.MirrorWarnings(s) {
+				if _, repeated := warned.LoadOrStore(w, true); !repeated {
+					log.Warn(w)
+				}
 			}
 			options.ClientID, options.ResponseMax = cmp.Or(options.ClientID, clientID), sourceResponseMax
 			return ops.ConnectWithin(s.Source, options, func() peer.ResponseMemory { return b.sourceMemory.Lease(name) })

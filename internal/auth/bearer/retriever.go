@@ -1,7 +1,9 @@
 package bearer
 
 import (
+	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,6 +28,9 @@ type Grant struct {
 	ID     string
 	Secret auth.Secret
 	Scope  string
+	// URLEncode encodes ID and Secret in the Authorization header, as RFC 6749 requires and only some providers expect.
+	URLEncode bool
+	TLS       *tls.Config // nil is the system's CAs, and no client certificate
 	// Retries is how often a request is repeated while the endpoint reports a temporary failure. A command needs
 	// that; a node retries with its next connection.
 	Retries int
@@ -60,6 +65,9 @@ const refreshFactor = 0.8
 // timeouts of connections between nodes, which an unresponsive provider would otherwise exceed.
 const refreshWait = 500 * time.Millisecond
 
+// ErrNoToken is wrapped by the errors of Token.
+var ErrNoToken = errors.New("cannot retrieve an OAuth token")
+
 // Token returns the cached token, or retrieves a new one. While retrieval fails, it returns the
 // cached token until that expires, and retries with backoff.
 func (r *Retriever) Token(now time.Time) (string, error) {
@@ -72,7 +80,7 @@ func (r *Retriever) Token(now time.Time) (string, error) {
 		r.awaitRefreshLocked(now)
 	}
 	if r.mu.err != nil && !now.Add(time.Since(start)).Before(r.mu.expires) {
-		return "", fmt.Errorf("cannot retrieve an OAuth token: %w", r.mu.err)
+		return "", fmt.Errorf("%w: %w", ErrNoToken, r.mu.err)
 	}
 	return r.mu.token, nil
 }
@@ -125,7 +133,7 @@ func (r *Retriever) storeLocked(token string, err error) {
 	t, err := jwt.ParseSigned(token, algorithms)
 	var claims jwt.Claims
 	if err != nil || t.UnsafeClaimsWithoutVerification(&claims) != nil { // the server verifies the signature
-		r.mu.err = fmt.Errorf("%s did not return a signed JWT", r.grant.URL)
+		r.mu.err = fmt.Errorf("%s did not return a signed JWT", r.grant.endpoint())
 		return
 	}
 	r.mu.token, r.mu.expires = token, claims.Expiry.Time()
@@ -158,24 +166,43 @@ func (g Grant) fetch() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	req.SetBasicAuth(g.ID, g.Secret.Reveal())
+	req.SetBasicAuth(g.basicAuth())
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header.Set("Accept", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := g.client().Do(req)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		failed.URL = g.endpoint()
+	}
 	if err != nil {
 		return "", err
 	}
 	defer resp.Body.Close()
+	body, readErr := io.ReadAll(io.LimitReader(resp.Body, setMax))
 	if code := resp.StatusCode; code >= 500 || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout {
-		return "", fmt.Errorf("%s returned %s, %w", g.URL, resp.Status, errTemporary)
+		return "", fmt.Errorf("%s returned %s%s, %w", g.endpoint(), resp.Status, g.reason(body), errTemporary)
 	} else if code != http.StatusOK {
-		return "", fmt.Errorf("%s returned %s", g.URL, resp.Status)
+		return "", fmt.Errorf("%s returned %s%s", g.endpoint(), resp.Status, g.reason(body))
 	}
 	var answer struct {
 		Token string `json:"access_token"`
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, setMax)).Decode(&answer); err != nil || answer.Token == "" {
-		return "", errors.Join(fmt.Errorf("the response from %s has no access_token", g.URL), err)
+	if err := json.NewDecoder(bytes.NewReader(body)).Decode(&answer); err != nil || answer.Token == "" {
+		return "", errors.Join(fmt.Errorf("the response from %s has no access_token%s", g.endpoint(), g.reason(body)), readErr, err)
 	}
 	return answer.Token, nil
+}
+
+func (g Grant) basicAuth() (id, secret string) {
+	if g.URLEncode {
+		return url.QueryEscape(g.ID), url.QueryEscape(g.Secret.Reveal())
+	}
+	return g.ID, g.Secret.Reveal()
+}
+
+func (g Grant) client() *http.Client {
+	if g.TLS == nil {
+		return http.DefaultClient
+	}
+	return &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: g.TLS,
+		TLSHandshakeTimeout: fetchMax, DisableKeepAlives: true}}
 }

@@ -89,7 +89,7 @@ func TestRetriever(t *testing.T) {
 		return rules.Check(text, keys, now)
 	})
 	from := NewRetriever(grant)
-	client := sasl.OAuthClient(func() (string, error) { return from.Token(now) })
+	client := sasl.OAuthClient(func() (string, error) { return from.Token(now) }, map[string]string{"traceId": "1"})
 	said, _, err := client.Next(nil)
 	if err != nil {
 		t.Fatal(err)

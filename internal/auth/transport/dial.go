@@ -50,6 +50,17 @@ func (s *Endpoint) OpenAs(ctx context.Context, nc net.Conn, addr string, certs [
 	return conn, nil
 }
 
+// HTTPSClient returns the configuration for HTTPS requests to host.
+func (s *Endpoint) HTTPSClient(host string) *tls.Config {
+	m := s.now.Load()
+	c := m.client.Clone()
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		// ServerName differs from host for a proxy or a redirect, and is empty for an IP address.
+		return m.verify(state.PeerCertificates, cmp.Or(state.ServerName, host))
+	}
+	return c
+}
+
 // verify validates a server's certificate chain as Java does.
 func (m *material) verify(certs []*x509.Certificate, host string) error {
 	if len(certs) == 0 {

@@ -1,12 +1,10 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/auth/bearer"
 	"tidemark/internal/auth/transport"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/discover"
@@ -55,7 +54,7 @@ func (f *Flags) AddOptional(c *cobra.Command, effect string) { f.addKafka(c, eff
 
 func (f *Flags) addKafka(c *cobra.Command, otherwise string) {
 	c.Flags().Var(&f.bootstrap, "bootstrap-server", "comma-separated list of brokers as host:port"+otherwise)
-	c.Flags().StringVar(&f.commandConfig, "command-config", "",
+	c.Flags().Var(propertiesFlag{f}, "command-config",
 		"client properties file with TLS and SASL settings, as for Kafka's tools; --bootstrap-server overrides its bootstrap.servers")
 }
 
@@ -64,12 +63,7 @@ func (f *Flags) settings() (*config.Client, peer.Opening, error) {
 	if f.commandConfig == "" && len(f.overrides) == 0 {
 		return &config.Client{}, nil, nil
 	}
-	text, err := f.readProperties()
-	if err != nil {
-		return nil, nil, err
-	}
-	c, err := config.LoadClient(config.Source{Name: cmp.Or(f.commandConfig, "client properties"), Text: string(text),
-		Environ: os.Environ(), Overrides: f.overrides})
+	c, err := f.loadProperties()
 	if err != nil || !c.Protocol.TLS() {
 		return c, nil, err
 	}
@@ -116,7 +110,7 @@ func (f *Flags) Options() ([]kgo.Opt, error) {
 func Unreachable(cl *kgo.Client, err error) error {
 	var closed *kgo.ErrFirstReadEOF
 	switch {
-	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
+	case errors.Is(err, bearer.ErrNoToken), errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return fmt.Errorf("SASL authentication with %s failed; check the credentials in --command-config: %w", seeds(cl), err)
 	case errors.As(err, &closed), errors.Is(err, syscall.ECONNRESET):
 		return fmt.Errorf("%s closed the connection: it may require TLS or SASL (use --command-config), "+

@@ -11,9 +11,23 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/cli/command"
 	"tidemark/internal/config"
 )
+
+// propertiesFlag is --command-config. It lets the checks before a command share the one read that a pipe allows.
+type propertiesFlag struct{ flags *Flags }
+
+// String implements pflag.Value.
+func (p propertiesFlag) String() string { return p.flags.commandConfig }
+
+// Type implements pflag.Value.
+func (propertiesFlag) Type() string { return "string" }
+
+// Set implements pflag.Value.
+func (p propertiesFlag) Set(name string) error {
+	p.flags.commandConfig = name
+	return nil
+}
 
 // properties parses the command's --command-config file. Errors are reported when the client loads it.
 func properties(c *cobra.Command) map[string]config.Setting {
@@ -44,49 +58,52 @@ func UseProperties(c *cobra.Command, keys ...string) {
 
 // UnusedProperties returns warnings for the properties in --command-config that have no effect.
 func UnusedProperties(c *cobra.Command) (warnings []string) {
-	set := properties(c)
-	protocol := config.Protocol(strings.ToUpper(cmp.Or(set["security.protocol"].Value, "PLAINTEXT")))
-	hasPEMs := false
-	byReason := map[string][]string{}
+	if flagValue(c, "command-config") == "" {
+		return nil
+	}
+	flag := c.Flag("command-config")
+	value, ok := flag.Value.(propertiesFlag)
+	if !ok {
+		return nil
+	}
+	text, _ := value.flags.readProperties() // errors are reported when the client connects
+	set, _ := config.ParseProperties(value.String(), string(text))
+	var unknown []string
 	for _, key := range slices.Sorted(maps.Keys(set)) {
-		_, known := config.Lookup(key)
-		isTLS, isSASL := strings.HasPrefix(key, "ssl."), strings.HasPrefix(key, "sasl.")
-		reason := "only known connection, TLS and SASL properties are used"
 		switch {
-		case isTLS && !protocol.TLS(), isSASL && !protocol.SASL():
-			reason = "security.protocol is " + string(protocol)
-		case config.IsLibrdkafkaTLS(key):
-			hasPEMs = true
-			continue
-		case isTLS && known, isSASL, slices.Contains(connectionProperties, key), strings.HasPrefix(key, "config.providers"),
-			config.IsRegistryProperty(key), slices.Contains(c.Flag("command-config").Annotations[usedProperties], key):
-			continue
-		case !propertyName.MatchString(key): // such as the rest of a secret after a missing backslash
-			key = set[key].From
+		case IsConnectionProperty(key), config.IsRegistryProperty(key), slices.Contains(flag.Annotations[usedProperties], key):
+		case IsPropertyName(key):
+			unknown = append(unknown, key)
+		default:
+			unknown = append(unknown, set[key].From)
 		}
-		byReason[reason] = append(byReason[reason], key)
 	}
-	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
-		warnings = append(warnings, fmt.Sprintf("--command-config: ignoring %s, because %s", strings.Join(byReason[reason], ", "), reason))
+	if len(unknown) > 0 {
+		warnings = append(warnings, fmt.Sprintf("--command-config: ignoring %s, because only known connection, TLS and SASL "+
+			"properties are used", strings.Join(unknown, ", ")))
 	}
-	if hasPEMs {
-		warnings = append(warnings, unusedPEMs(c)...)
+	for _, w := range value.flags.SecurityWarnings() {
+		warnings = append(warnings, "--command-config: "+w)
 	}
 	return warnings
 }
 
-// unusedPEMs opens the certificates that have librdkafka's names. Other errors are reported when the client connects.
-func unusedPEMs(c *cobra.Command) (warnings []string) {
-	name := flagValue(c, "command-config")
-	text, _ := os.ReadFile(name)
-	loaded, err := config.LoadClient(config.Source{Name: name, Text: string(text), Environ: command.EnvOf(c.Context()).Environ})
+// SecurityWarnings names the security options that have no effect. Errors are reported when the client connects.
+func (f *Flags) SecurityWarnings() []string {
+	loaded, err := f.loadProperties()
 	if err != nil {
 		return nil
 	}
-	for _, w := range loaded.Warnings {
-		warnings = append(warnings, "--command-config: "+w)
+	return loaded.Warnings
+}
+
+func (f *Flags) loadProperties() (*config.Client, error) {
+	text, err := f.readProperties()
+	if err != nil {
+		return nil, err
 	}
-	return warnings
+	return config.LoadClient(config.Source{Name: cmp.Or(f.commandConfig, "client properties"), Text: string(text),
+		Environ: os.Environ(), Overrides: f.overrides})
 }
 
 var propertyName = regexp.MustCompile(`^(acks|retries|[a-z]+(\.[a-z0-9]+)+)$`)
@@ -105,10 +122,9 @@ func (f *Flags) Properties() (map[string]string, error) {
 	return values, err
 }
 
-// IsConnectionProperty reports whether Options applies the property.
+// IsConnectionProperty reports whether Options applies the property, or SecurityWarnings names it.
 func IsConnectionProperty(key string) bool {
-	return slices.Contains(connectionProperties, key) || strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.") ||
-		strings.HasPrefix(key, "config.providers")
+	return slices.Contains(connectionProperties, key) || config.IsSecurityProperty(key) || strings.HasPrefix(key, "config.providers")
 }
 
 // IsPropertyName reports whether key is safe to show. Other text may be the rest of a secret after a missing backslash.

@@ -42,6 +42,7 @@ func (c *call) connection(overrides ...string) (conn client.Flags, err error) {
 	if c.properties, err = conn.Properties(); err == nil && servers == "" && c.properties["bootstrap.servers"] == "" {
 		err = command.Usagef("--bootstrap-server is required")
 	}
+	c.securityWarnings = conn.SecurityWarnings()
 	return conn, err
 }
 
@@ -77,7 +78,11 @@ func (c *call) checkProperties() error {
 			unused = append(unused, "a line that is not a property")
 		}
 	}
-	if len(unused) > 0 && !c.serverProperties {
+	if c.serverProperties {
+		return c.invalid
+	}
+	c.env.Warn(c.securityWarnings...)
+	if len(unused) > 0 {
 		c.env.Warnf("these client properties have no effect: %s", strings.Join(slices.Compact(unused), ", "))
 	}
 	return c.invalid

@@ -62,6 +62,7 @@ type call struct {
 	properties map[string]string
 	// serverProperties is set if --command-config is a node's file, most of which is not for clients.
 	serverProperties bool
+	securityWarnings []string // about the client properties
 }
 
 // errInterrupted ends a tool with the JVM's exit code for SIGINT.

@@ -51,8 +51,12 @@ func (s *Service) Check(ctx context.Context, c ops.SourceCheck) (out report.Mirr
 	if c.Quick {
 		names = []string{}
 	}
+	out.Warnings = s.cfg.SourceWarnings(c.Settings)
 	catalog, err := source.Catalog(ctx, names)
 	if err != nil {
+		for _, w := range out.Warnings { // an ignored option may be the cause
+			err = fmt.Errorf("%w; %s", err, w)
+		}
 		return out, explainConnection(c.Settings, err)
 	}
 	out.SourceClusterID, out.Brokers = catalog.ClusterID, len(s.cfg.Image().Brokers)

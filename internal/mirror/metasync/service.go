@@ -25,6 +25,8 @@ type Config struct {
 	Local  func() (*ops.Admin, error)
 	Source func(name string, s mirror.Settings) (*ops.Admin, error)
 	Log    *slog.Logger
+	// SourceWarnings names the options in a mirror's credentials that have no effect.
+	SourceWarnings func(mirror.Settings) []string
 	// LastProduced returns, by topic, when this broker last appended a producer's records.
 	LastProduced func() map[string]time.Time
 }
