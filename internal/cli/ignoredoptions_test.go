@@ -27,15 +27,16 @@ func TestIgnoredSecurityOptionsOfPipesAndMirrors(t *testing.T) {
 	defer r.Close()
 	fmt.Fprint(w, text, "bootstrap.servers=", n.broker)
 	_ = w.Close()
-	if code, _, errs := run("cluster", "id", "--command-config", fmt.Sprint("/dev/fd/", r.Fd())); code != 0 || !strings.Contains(errs, want) {
+	code, _, errs := run("cluster", "id", "--command-config", fmt.Sprint("/dev/fd/", r.Fd()))
+	if code != 0 || !strings.Contains(errs, want) {
 		t.Errorf("with a pipe: exit code %d, %s", code, errs)
 	}
 
 	source := startExample(t, "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\n"+
 		"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@localhost:9093")
 	for range 2 {
-		code, _, errs := run("mirrors", "create", "dr", "--source", source.broker, "--topics", "orders", "--credentials", "dr", "--dry-run",
-			"--bootstrap-server", n.broker)
+		code, _, errs := run("mirrors", "create", "dr", "--source", source.broker, "--topics", "orders", "--credentials", "dr",
+			"--dry-run", "--bootstrap-server", n.broker)
 		if code != 0 || !strings.Contains(errs, "dr.properties: "+want) {
 			t.Errorf("mirrors create: exit code %d, %s", code, errs)
 		}

@@ -49,12 +49,8 @@ func jvmSources(environ []string, pattern *regexp.Regexp, variables ...string) s
 }
 
 func envValue(environ []string, name string) string {
-	for _, pair := range slices.Backward(environ) {
-		if value, ok := strings.CutPrefix(pair, name+"="); ok {
-			return value
-		}
-	}
-	return ""
+	value, _ := provider{kind: "env"}.get(name, environ) // empty if it is not set
+	return value
 }
 
 // JVMWarnings reports what a Kafka service's environment no longer provides, and what replaces it.

@@ -145,7 +145,8 @@ func FuzzOAuthExtensions(f *testing.F) {
 	f.Add("a=b,c,auth=Bearer x,d=e\x01auth=f")
 	text := oauthClient + "file://" + writeTemp(f, issuedToken)
 	f.Fuzz(func(t *testing.T, list string) {
-		client, err := LoadClient(Source{Text: text, Overrides: []string{"sasl.oauthbearer.extensions=" + strings.ReplaceAll(list, "$", "")}})
+		list = strings.ReplaceAll(list, "$", "") // no config providers
+		client, err := LoadClient(Source{Text: text, Overrides: []string{"sasl.oauthbearer.extensions=" + list}})
 		if err != nil {
 			t.Fatal(err)
 		}

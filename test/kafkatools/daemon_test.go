@@ -41,7 +41,8 @@ func TestDaemon(t *testing.T) {
 	plain, _ := singleNode(t, l)
 	wantFirstRun := func(name string, want bool) {
 		t.Helper()
-		if log, err := os.ReadFile(filepath.Join(string(l), "logs", name)); err != nil || strings.Contains(string(log), "first.run") != want {
+		log, err := os.ReadFile(filepath.Join(string(l), "logs", name))
+		if err != nil || strings.Contains(string(log), "first.run") != want {
 			t.Errorf("%s: %v, want the first run: %v\n%s", name, err, want, log)
 		}
 	}
