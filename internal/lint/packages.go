@@ -23,8 +23,8 @@ var subjects = []subject{
 		"acl": 1, "mask": 1, "audit": 3, "audit/auditsync": 4, "auth": 4, "auth/authority": 4, "auth/bearer": 4, "auth/dn": 4,
 		"auth/jaas": 4, "auth/keystore": 4, "auth/sasl": 4, "auth/transport": 4,
 	}},
-	{"Cluster metadata", "The metadata log and its images", map[string]int{
-		"metadata": 1, "observer": 3, "quorum": 3,
+	{"Cluster metadata", "The metadata log, its images, and the configs that follow from them", map[string]int{
+		"configdef": 1, "metadata": 1, "observer": 3, "quorum": 3,
 	}},
 	{"Replication", "Leaders, followers and the high watermark", map[string]int{
 		"handover": 1, "health": 1, "pipeline": 1, "producer": 1, "recovery": 1, "replica": 1, "broker": 3, "fetcher": 3,

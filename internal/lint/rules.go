@@ -17,15 +17,20 @@ var rooms = []string{"api", "audit", "auth", "budget", "diagnosis", "tier", "mir
 var sameLayer = map[string][]string{
 	"diagnosis/sharefaults": {"budget/sweep"},
 
+	"configdef": {"metadata"},
+
 	"mask":     {"acl", "metadata"},
-	"effect":   {"metadata"},
+	"effect":   {"configdef", "metadata"},
 	"handover": {"metadata"},
 	"feature":  {"health", "metadata", "mirror", "placement"},
 	"producer": {}, "recovery": {"metadata"}, "placement": {"handover", "metadata", "health", "recovery"},
 	"replica":    {"health", "pipeline"},
-	"controller": {"feature", "handover", "health", "metadata", "placement", "recovery", "quota", "acl", "mirror", "tier"},
+	"controller": {"configdef", "feature", "handover", "health", "metadata", "placement", "recovery", "quota", "acl", "mirror", "tier"},
 	"acl":        {"metadata"},
-	"group":      {"metadata", "mirror", "share/sharestate", "share/shareconfig"}, "share/shareconfig": {"metadata"},
+	"group":      {"configdef", "metadata", "mirror", "share/sharestate", "share/shareconfig"},
+
+	"share/shareconfig": {"configdef", "metadata"},
+
 	"share/sharecoord": {"purgatory", "partition", "corehost"}, "api/sharestate": {"api"},
 	"share": {"share/sharestate", "share/shareconfig"}, "share/sharefetch": {"purgatory", "partition"}, "api/share": {"api"},
 	"commitlog": {"vfs"}, "lostfound": {"vfs"}, "wire": {"vfs"}, "peer": {"wire", "environ"}, "environ": {"vfs"},
@@ -64,8 +69,8 @@ var sameLayer = map[string][]string{
 	"cli": {"backup", "config", "console", "mirror/metasync", "mirror/switchover", "node", "ops",
 		"ops/failback", "ops/loadtest", "ops/migration", "ops/tierrecovery"},
 	"console": {"ops", "ops/browse"},
-	"explain": {"effect", "feature", "health", "pipeline", "placement", "metadata", "recovery", "replica", "controller", "trustedtime",
-		"diagnosis/replicastate", "diagnosis/report", "mirror", "share/shareconfig"},
+	"explain": {"configdef", "effect", "feature", "health", "pipeline", "placement", "metadata", "recovery", "replica", "controller",
+		"trustedtime", "diagnosis/replicastate", "diagnosis/report", "mirror", "share/shareconfig"},
 	"diagnosis/replicastate": {"replica", "pipeline"},
 	"diagnosis/report":       {"diagnosis/replicastate", "health", "pipeline", "recovery", "trustedtime", "mirror"},
 	"diagnosis/incident":     {"explain", "mask", "mirror", "diagnosis/report"},
