@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/api/configs"
 	"tidemark/internal/auth/transport"
+	"tidemark/internal/configdef"
 	"tidemark/internal/setting"
 )
 
@@ -66,7 +67,7 @@ func (s scope) refreshStores(environ []string) error {
 	if err != nil {
 		return err
 	}
-	for _, k := range keys {
+	for _, k := range configdef.BrokerSettings() {
 		if !strings.HasPrefix(k.Name, "ssl.key") && !strings.HasPrefix(k.Name, "ssl.truststore.") {
 			continue
 		}

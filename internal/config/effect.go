@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/effect"
 	"tidemark/internal/metadata"
@@ -16,7 +17,7 @@ func (c *Config) Roles() effect.Roles {
 	return effect.Roles{Broker: c.Broker, Controller: c.Controller}
 }
 
-func dynamicOnly(name string) bool { return effect.Of(name).Reader == effect.NoNode }
+func dynamicOnly(name string) bool { return effect.Of(name).Reader == configdef.NoNode }
 
 // Chosen returns the settings that differ from their default, and whose effect depends on the node's roles or on the
 // metadata. It omits free text, which could be a secret.
@@ -25,7 +26,7 @@ func (c *Config) Chosen() map[string]string {
 	for name, s := range c.Settings {
 		k, _ := Lookup(name)
 		public := Plain(name) || k.Choices != nil
-		supported := k.Status == Honoured && effect.Of(name).Reader != effect.EachNode
+		supported := k.Status == Honoured && effect.Of(name).Reader != configdef.EachNode
 		// A default that is read once matters too: the cluster may have read another value.
 		deliberate := s.Value != k.Default || readOnce(name) != ""
 		if dynamicOnly(name) || (supported && public && deliberate) {
@@ -53,9 +54,9 @@ func (c *Config) RoleWarnings() []string {
 			continue
 		}
 		switch effect.Of(name).Needs(c.Roles()) {
-		case effect.Brokers:
+		case configdef.Brokers:
 			forBrokers = append(forBrokers, name)
-		case effect.Controllers:
+		case configdef.Controllers:
 			warnings = append(warnings, fmt.Sprintf("%s: %s has %s", s.From, name, c.misplaced(name)))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/effect"
 	"tidemark/internal/metadata"
 )
@@ -35,10 +36,10 @@ func TestDeclaredReadersMatchTheWiring(t *testing.T) {
 			}
 			broker, controller := parts(c)
 			reader := effect.Of(k.Name).Reader
-			if reader == effect.Controllers && !reflect.DeepEqual(broker, brokerBefore) {
+			if reader == configdef.Controllers && !reflect.DeepEqual(broker, brokerBefore) {
 				t.Errorf("brokers read %s", k.Name)
 			}
-			if reader == effect.Brokers && !reflect.DeepEqual(controller, controllerBefore) {
+			if reader == configdef.Brokers && !reflect.DeepEqual(controller, controllerBefore) {
 				t.Errorf("controllers read %s", k.Name)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/effect"
 	"tidemark/internal/setting"
 )
@@ -21,7 +22,7 @@ type Effective struct {
 }
 
 // notes describe how settings that aren't honoured are treated.
-var notes = map[Status]string{
+var notes = map[configdef.Status]string{
 	Quiet: "no effect: does not apply to Tidemark", Later: "not implemented yet", Protective: "not supported yet",
 	Removed: "removed in Kafka 4.0 or earlier",
 }
@@ -31,7 +32,7 @@ func (c *Config) Effective() []Effective {
 	derived := c.derived()
 	var out []Effective
 	_, dirs := c.Settings["log.dirs"]
-	for _, k := range keys {
+	for _, k := range Keys() {
 		_, given := c.Settings[k.Name]
 		if k.Name == "log.dir" && dirs && !given {
 			continue // overridden by log.dirs

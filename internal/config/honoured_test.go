@@ -78,7 +78,7 @@ func aboutLogins(name string) bool {
 	return strings.HasPrefix(name, "sasl.") || name == "connections.max.reauth.ms"
 }
 
-// Every setting that keys.tsv marks as supported changes the resulting Config.
+// Every setting that broker.tsv marks as supported changes the resulting Config.
 func TestHonouredSettingsAreRead(t *testing.T) {
 	base := "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\n" +
 		"controller.listener.names=CONTROLLER\n" +

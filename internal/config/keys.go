@@ -1,64 +1,48 @@
 package config
 
 import (
-	_ "embed"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/setting"
 )
 
-// Status says what this implementation does with a key.
-type Status string
-
-// The statuses of keys.tsv; see the package comment.
+// The statuses of a Key.
 const (
-	Honoured   Status = "honoured"
-	Quiet      Status = "quiet"
-	Later      Status = "later"
-	Protective Status = "protective"
-	Removed    Status = "removed"
-)
-
-// Listed says when DescribeConfigs has a setting, where that isn't always.
-type Listed string
-
-// The last column of keys.tsv.
-const (
-	Given  Listed = "given"  // Kafka keeps it internal
-	Hidden Listed = "hidden" // as Given, without its value: Kafka's authorizer knows it, its brokers don't
+	Honoured   = configdef.Honoured
+	Quiet      = configdef.Quiet
+	Later      = configdef.Later
+	Protective = configdef.Protective
+	Removed    = configdef.Removed
 )
 
 // Key describes one setting of server.properties.
-type Key struct {
-	setting.Def
-	Status Status
-	Listed Listed
-}
+type Key configdef.Key
 
 // Required is the Default of a key that has none and must be set.
 const Required = "REQ"
 
-//go:embed keys.tsv
-var keysTSV string
+// Keys returns every known key in order of name.
+func Keys() []Key {
+	keys := make([]Key, 0, len(configdef.BrokerSettings()))
+	for _, def := range configdef.BrokerSettings() {
+		if k, ok := Lookup(def.Name); ok {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
 
-var (
-	keys    = parseKeys(keysTSV)
-	keyByID = indexKeys(keys)
-)
-
-// Keys returns every known key in order of name. The slice is shared: don't change it.
-func Keys() []Key { return keys }
-
-// Lookup finds a known key.
+// Lookup finds a known key. A setting that exists only as a dynamic config is none, so a file can give it any value.
 func Lookup(name string) (Key, bool) {
-	i, ok := keyByID[name]
-	if !ok {
+	k, ok := configdef.LookupBroker(name)
+	if !ok || k.Reader == configdef.NoNode {
 		return Key{}, false
 	}
-	return keys[i], true
+	return Key(*k), true
 }
 
 // Plain tells that a setting's values are numbers or switches: none of them is a secret.
@@ -69,30 +53,6 @@ func Plain(name string) bool {
 		return true
 	}
 	return false
-}
-
-func indexKeys(ks []Key) map[string]int {
-	m := make(map[string]int, len(ks))
-	for i, k := range ks {
-		m[k.Name] = i
-	}
-	return m
-}
-
-func parseKeys(tsv string) []Key {
-	var out []Key
-	for _, line := range strings.Split(strings.TrimSpace(tsv), "\n") {
-		if strings.HasPrefix(line, "#") {
-			continue
-		}
-		d, rest := setting.Parse(line)
-		k := Key{Def: d, Status: Status(rest[0])}
-		if len(rest) > 1 {
-			k.Listed = Listed(rest[1])
-		}
-		out = append(out, k)
-	}
-	return out
 }
 
 // wants says in words which values the key takes.
@@ -136,8 +96,8 @@ func (k Key) check(value string) (string, error) {
 // if none is close enough to be worth naming.
 func Nearest(name string) string {
 	best, bestDist := "", len(name)/3+2
-	for _, k := range keys {
-		if k.Status == Removed {
+	for _, k := range configdef.BrokerSettings() {
+		if k.Status == Removed || k.Reader == configdef.NoNode {
 			continue
 		}
 		if d := setting.Distance(name, k.Name, bestDist); d < bestDist {

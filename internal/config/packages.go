@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/auth/sasl"
 	"tidemark/internal/broker"
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/fetcher"
 	"tidemark/internal/group"
@@ -220,7 +221,7 @@ func (c *Config) topics(v values) {
 // groupLimits are the settings group.KIND.min.* and group.KIND.max.*.
 func groupLimits(v values) map[string]int64 {
 	out := map[string]int64{}
-	for _, k := range keys {
+	for _, k := range configdef.BrokerSettings() {
 		if parts := strings.SplitN(k.Name, ".", 4); k.Kind == setting.Int && len(parts) == 4 && parts[0] == "group" &&
 			(parts[2] == "min" || parts[2] == "max") {
 			out[k.Name] = v.int64(k.Name)

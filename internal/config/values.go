@@ -115,7 +115,7 @@ type unitKey struct {
 	unit time.Duration
 }
 
-// check applies the rules of keys.tsv to the merged settings. It returns every
+// check applies the rules of broker.tsv to the merged settings. It returns every
 // error at once, so that a user mends the file in one go.
 func check(set map[string]Setting, ignore []string) (warnings []string, err error) {
 	var errs []error

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
 )
@@ -13,13 +14,13 @@ import (
 type Roles struct{ Broker, Controller bool }
 
 // Needs returns the role that a node lacks for the setting to take full effect there: Brokers, Controllers or "".
-func (r Rule) Needs(node Roles) Reader {
-	controllersDecide := r.Reader == Controllers || r.Decides != ""
+func (r Rule) Needs(node Roles) configdef.Reader {
+	controllersDecide := r.Reader == configdef.Controllers || r.Decides != ""
 	switch {
 	case controllersDecide && !node.Controller:
-		return Controllers
-	case r.Reader == Brokers && !node.Broker:
-		return Brokers
+		return configdef.Controllers
+	case r.Reader == configdef.Brokers && !node.Broker:
+		return configdef.Brokers
 	}
 	return ""
 }
@@ -30,7 +31,7 @@ func Misplaced(name, value string, node Roles) string {
 	rule := Of(name)
 	needs := rule.Needs(node)
 	switch {
-	case rule.Reader == NoNode:
+	case rule.Reader == configdef.NoNode:
 		return "no effect in a node's configuration; run: tidemark " + setOnCluster(name, value)
 	case needs == "":
 		return ""
@@ -67,7 +68,7 @@ func Unapplied(img *metadata.Image, name, value string) (Gap, bool) {
 	case rule.FirstStart && isStored:
 		gap = Gap{InEffect: stored, Why: "the cluster-wide config overrides it", Apply: setOnCluster(name, value),
 			Risk: isLower(stored, value)}
-	case rule.Reader == NoNode:
+	case rule.Reader == configdef.NoNode:
 		gap = Gap{InEffect: cmp.Or(stored, "unset"), Why: "it exists only as a dynamic config", Apply: setOnCluster(name, value),
 			Risk: !isStored}
 		if name == metadata.MinRacksConfig {

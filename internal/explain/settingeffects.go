@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/effect"
 	"tidemark/internal/legible"
@@ -39,7 +40,7 @@ func (q *inquiry) ineffectiveSetting(n *report.Node, name string, nodes []*repor
 	needs := rule.Needs(effect.Roles{Broker: n.Settings.Broker, Controller: n.Settings.Controller})
 	_, dynamic := q.Image.ClusterConfigs()[name]
 	if rule.FirstStart && !dynamic && !n.Settings.Broker {
-		needs = effect.Brokers // a cluster without ELR has stored nothing, so each leader applies its own value
+		needs = configdef.Brokers // a cluster without ELR has stored nothing, so each leader applies its own value
 	}
 	if needs != "" {
 		// Kafka's sample file for controllers has the settings of the system topics.
@@ -59,15 +60,15 @@ func (q *inquiry) ineffectiveSetting(n *report.Node, name string, nodes []*repor
 }
 
 // misplacedSetting compares a setting of n with the nodes that read it. One file for all roles is no finding.
-func misplacedSetting(n *report.Node, name string, readers effect.Reader, nodes []*report.Node) (draft, bool) {
+func misplacedSetting(n *report.Node, name string, readers configdef.Reader, nodes []*report.Node) (draft, bool) {
 	value := n.Settings.Values[name]
 	var differing []model.BrokerID
 	for _, other := range nodes {
 		own, chosen := other.Settings.Values[name]
 		switch {
-		case readers == effect.Controllers && other.Settings.Controller && own != value:
+		case readers == configdef.Controllers && other.Settings.Controller && own != value:
 			differing = append(differing, other.ID)
-		case readers == effect.Brokers && other.Settings.Broker && !chosen: // brokers may be tuned individually
+		case readers == configdef.Brokers && other.Settings.Broker && !chosen: // brokers may be tuned individually
 			differing = append(differing, other.ID)
 		}
 	}

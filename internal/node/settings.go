@@ -35,7 +35,7 @@ func (s staticSettings) StaticSettings() []configs.StaticSetting {
 		if k.Status == config.Removed {
 			continue
 		}
-		set := configs.StaticSetting{Def: k.Def, Internal: k.Listed != "", Hidden: k.Listed == config.Hidden}
+		set := configs.StaticSetting{Def: k.Def, Internal: k.Internal, Hidden: k.Hidden}
 		set.Default = cmp.Or(threads[k.Name], k.Default)
 		set.Null = set.Null || k.Default == config.Required
 		if given, ok := s.c.Settings[k.Name]; ok {

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/config"
+	"tidemark/internal/configdef"
 	"tidemark/internal/effect"
 	"tidemark/internal/legible"
 	"tidemark/internal/node"
@@ -128,7 +129,7 @@ func printCheckResult(env command.Env, v CheckResult) error {
 		many = fmt.Sprintf(", with %d warning%s", n, strings.Repeat("s", min(n-1, 1)))
 	}
 	for _, s := range v.Settings {
-		if effect.Of(s.Name).Reader == effect.NoNode {
+		if effect.Of(s.Name).Reader == configdef.NoNode {
 			many += "; " + legible.Line(s.Name) + " has no effect in it"
 		}
 	}
