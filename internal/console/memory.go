@@ -1,13 +1,13 @@
 package console
 
 import (
-	"cmp"
 	"strconv"
 	"sync"
 
 	"tidemark/internal/acl"
 	"tidemark/internal/budget"
-	"tidemark/internal/metadata"
+	"tidemark/internal/configdef"
+	"tidemark/internal/model"
 	"tidemark/internal/ops"
 	"tidemark/internal/record"
 )
@@ -85,11 +85,9 @@ func (c *call) largestBatch() int64 {
 
 // batchLimit is the size of the batches that a topic accepts, within the client library's range.
 func (c *call) batchLimit(topic string) int32 {
-	n, err := strconv.ParseInt(cmp.Or(c.img.Configs[metadata.Resource{Type: metadata.TopicResource, Name: topic}]["max.message.bytes"],
-		c.img.Configs[metadata.Resource{Type: metadata.BrokerResource}]["message.max.bytes"]), 10, 64)
-	if err != nil {
-		n = c.o.BatchBytes
-	}
+	// The leader can be any broker, so this node's own dynamic value does not count.
+	file := configdef.Static{"message.max.bytes": strconv.FormatInt(c.o.BatchBytes, 10)}
+	n := configdef.View{Image: c.img, Node: model.NoBroker, Static: file}.Int(topic, configdef.MaxMessageBytes)
 	if n == 0 { // no limit; a segment of any size holds this much
 		n = 1 << 20
 	}

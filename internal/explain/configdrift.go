@@ -1,11 +1,13 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
@@ -23,22 +25,21 @@ const (
 
 // comparedConfig is a broker config that clients expect to be the same on every broker.
 type comparedConfig struct {
-	name    string
-	dynamic bool   // it can be set for the whole cluster without a restart
-	causes  string // the error that a difference causes on some brokers only
+	name   string
+	causes string // the error that a difference causes on some brokers only
 }
 
 var comparedConfigs = []comparedConfig{
-	{"message.max.bytes", true, "MESSAGE_TOO_LARGE"}, {"min.insync.replicas", true, "NOT_ENOUGH_REPLICAS"},
-	{"log.retention.ms", true, ""}, {"log.retention.bytes", true, ""}, {"log.cleanup.policy", true, "INVALID_RECORD"},
-	{"compression.type", true, ""}, {"log.message.timestamp.type", true, "INVALID_TIMESTAMP"},
-	{"log.message.timestamp.after.max.ms", true, "INVALID_TIMESTAMP"}, {"log.message.timestamp.before.max.ms", true, "INVALID_TIMESTAMP"},
-	{"unclean.leader.election.enable", true, ""}, {autoCreate, false, "UNKNOWN_TOPIC_OR_PARTITION"},
-	{"socket.request.max.bytes", false, ""}, {"replica.lag.time.max.ms", false, ""}, {"replica.selector.class", false, ""},
-	{"inter.broker.listener.name", false, ""}, {"authorizer.class.name", false, "TOPIC_AUTHORIZATION_FAILED"},
-	{"allow.everyone.if.no.acl.found", false, "TOPIC_AUTHORIZATION_FAILED"}, {"offsets.retention.minutes", false, ""},
-	{"group.min.session.timeout.ms", false, "INVALID_SESSION_TIMEOUT"}, {"group.max.session.timeout.ms", false, "INVALID_SESSION_TIMEOUT"},
-	{"transaction.max.timeout.ms", false, "INVALID_TRANSACTION_TIMEOUT"}, {offsetsFactor, false, ""},
+	{"message.max.bytes", "MESSAGE_TOO_LARGE"}, {"min.insync.replicas", "NOT_ENOUGH_REPLICAS"},
+	{"log.retention.ms", ""}, {"log.retention.bytes", ""}, {"log.cleanup.policy", "INVALID_RECORD"},
+	{"compression.type", ""}, {"log.message.timestamp.type", "INVALID_TIMESTAMP"},
+	{"log.message.timestamp.after.max.ms", "INVALID_TIMESTAMP"}, {"log.message.timestamp.before.max.ms", "INVALID_TIMESTAMP"},
+	{"unclean.leader.election.enable", ""}, {autoCreate, "UNKNOWN_TOPIC_OR_PARTITION"},
+	{"socket.request.max.bytes", ""}, {"replica.lag.time.max.ms", ""}, {"replica.selector.class", ""},
+	{"inter.broker.listener.name", ""}, {"authorizer.class.name", "TOPIC_AUTHORIZATION_FAILED"},
+	{"allow.everyone.if.no.acl.found", "TOPIC_AUTHORIZATION_FAILED"}, {"offsets.retention.minutes", ""},
+	{"group.min.session.timeout.ms", "INVALID_SESSION_TIMEOUT"}, {"group.max.session.timeout.ms", "INVALID_SESSION_TIMEOUT"},
+	{"transaction.max.timeout.ms", "INVALID_TRANSACTION_TIMEOUT"}, {offsetsFactor, ""},
 }
 
 // ComparedConfigs lists the settings that a node's report must include. None is a secret.
@@ -52,15 +53,20 @@ func ComparedConfigs() []string {
 
 // config is a setting's value in effect on a node, or "" if the node did not report.
 func (q *inquiry) config(id model.BrokerID, name string) string {
-	for _, resource := range []string{strconv.Itoa(int(id)), ""} {
-		if v, ok := q.Image.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: resource}][name]; ok {
-			return v
-		}
+	view, k := q.configsOf(id), configdef.BrokerSetting(name)
+	if v := view.Resolve("", cmp.Or(k.Topic, k)); v.Source < configdef.File {
+		return v.Text
 	}
+	return view.Static[name]
+}
+
+// configsOf is a node's view of the ComparedConfigs.
+func (q *inquiry) configsOf(id model.BrokerID) configdef.View {
+	view := configdef.View{Image: q.Image, Node: id}
 	if n := q.Nodes[id]; n != nil {
-		return n.Configs[name]
+		view.Static = n.Configs
 	}
-	return ""
+	return view
 }
 
 // checkConfigDrift reports settings that differ between brokers. That is a risk, until clients get the
@@ -96,7 +102,7 @@ func checkConfigDrift(q *inquiry) {
 				nodeList("broker", holders[values[0]])),
 			Evidence: map[string]any{"values": strings.Join(rows, "; ")},
 			Advice:   "Use the same value on every broker; otherwise the outcome of a request depends on which broker is the leader."}
-		if c.dynamic {
+		if configdef.BrokerSetting(c.name).Mode == configdef.ClusterWide {
 			f.Command = q.alignCommand(c.name, q.config(holders[values[0]][0], c.name), odd)
 		}
 		failed := q.takeErrors(func(e *report.Errors) bool {

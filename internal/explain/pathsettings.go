@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
-	"tidemark/internal/controller"
+	"tidemark/internal/configdef"
 	"tidemark/internal/legible"
-	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
 
@@ -31,8 +29,7 @@ func (q *inquiry) chosen(id model.BrokerID) map[string]string {
 	if n := q.Nodes[id]; n != nil && n.Settings != nil {
 		maps.Copy(values, n.Settings.Values)
 	}
-	maps.Copy(values, q.Image.ClusterConfigs())
-	maps.Copy(values, q.Image.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: strconv.Itoa(int(id))}])
+	maps.Copy(values, q.configsOf(id).Dynamic())
 	maps.DeleteFunc(values, isDefault)
 	return values
 }
@@ -44,8 +41,8 @@ func isDefault(name, value string) bool {
 
 var topicDefaults = func() map[string]string {
 	defaults := map[string]string{}
-	for _, c := range controller.TopicConfigs() {
-		for _, name := range append([]string{c.Name}, c.Synonyms...) {
+	for _, c := range configdef.TopicConfigs() {
+		for _, name := range append([]string{c.Name}, c.SynonymNames()...) {
 			defaults[name] = c.Default
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/replicastate"
-	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
 
@@ -234,13 +234,9 @@ const followerRate, leaderRate = "follower.replication.throttled.rate", "leader.
 func (e *Evidence) followerThrottle(id model.BrokerID) float64 { return e.throttle(id, followerRate) }
 
 func (e *Evidence) throttle(id model.BrokerID, config string) float64 {
-	for _, c := range []string{strconv.Itoa(int(id)), ""} {
-		if v := e.Image.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: c}][config]; v != "" {
-			rate, _ := strconv.ParseFloat(v, 64) // it was checked when it was set
-			return rate
-		}
-	}
-	return 0
+	value := configdef.View{Image: e.Image, Node: id}.Resolve("", configdef.BrokerSetting(config))
+	rate, _ := strconv.ParseFloat(value.Text, 64) // 0 if it is not set
+	return rate
 }
 
 // A follower that resets its log resetsMin times in resetsWithin is being overtaken by retention.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
@@ -79,8 +80,8 @@ const brokerFlushMessages = "log.flush.interval.messages"
 
 // flushesEveryWrite reports whether a topic has flush.messages=1 on every broker that reported.
 func (q *inquiry) flushesEveryWrite(topic string) bool {
-	if v, ok := q.Image.Configs[metadata.Resource{Type: metadata.TopicResource, Name: topic}]["flush.messages"]; ok {
-		return strings.TrimSpace(v) == "1"
+	if v := (configdef.View{Image: q.Image}).Resolve(topic, configdef.FlushMessages.Key); v.Source == configdef.Topic {
+		return v.Text == "1"
 	}
 	flushes := false
 	for _, id := range q.activeBrokers() {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -43,10 +44,9 @@ func defaultConsumerConfig() ConsumerConfig {
 // broker's bounds may have changed since the controller validated them.
 func (c *ConsumerConfig) timing(group string, img *metadata.Image) ConsumerTiming {
 	t := c.Default
-	for _, broker := range []string{"", strconv.Itoa(int(c.Broker))} {
-		dynamic := img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: broker}]
-		override(&t.AssignmentInterval, dynamic["group.consumer.assignment.interval.ms"], c.Min.AssignmentInterval,
-			c.Max.AssignmentInterval)
+	dynamic := configdef.View{Image: img, Node: c.Broker}
+	if v := dynamic.Resolve("", configdef.GroupConsumerAssignmentIntervalMs.Key); v.Source != configdef.Default {
+		override(&t.AssignmentInterval, v.Text, c.Min.AssignmentInterval, c.Max.AssignmentInterval)
 	}
 	own := img.Configs[metadata.Resource{Type: metadata.GroupResource, Name: group}]
 	override(&t.SessionTimeout, own["consumer.session.timeout.ms"], c.Min.SessionTimeout, c.Max.SessionTimeout)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/controller"
+	"tidemark/internal/configdef"
 	"tidemark/internal/explain"
 	"tidemark/internal/feature"
 	"tidemark/internal/journal"
@@ -85,9 +85,9 @@ func isPublicConfig(name string) bool {
 // topicConfigNames are the configs of topics, under all their names.
 var topicConfigNames = func() map[string]bool {
 	all := map[string]bool{}
-	for _, c := range controller.TopicConfigs() {
+	for _, c := range configdef.TopicConfigs() {
 		all[c.Name] = true
-		for _, name := range c.Synonyms {
+		for _, name := range c.SynonymNames() {
 			all[name] = true
 		}
 	}

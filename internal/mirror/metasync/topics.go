@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/mirror"
 	"tidemark/internal/model"
@@ -21,13 +22,8 @@ const topicsPerRequest = 100
 // isCopied reports whether a topic config describes the data. The others describe the cluster: replication, elections,
 // throttles, tiering, flushing, and vendors' own configs.
 func isCopied(name string) bool {
-	switch name {
-	case "cleanup.policy", "compression.type", "delete.retention.ms", "max.compaction.lag.ms", "max.message.bytes",
-		"message.timestamp.after.max.ms", "message.timestamp.before.max.ms", "message.timestamp.type", "min.cleanable.dirty.ratio",
-		"min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.bytes", "segment.ms":
-		return true
-	}
-	return false
+	k, known := configdef.LookupTopic(name)
+	return known && k.Mirrored
 }
 
 // segmentBytesMin is the smallest segment.bytes since Kafka 4.0.

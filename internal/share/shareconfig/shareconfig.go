@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -77,16 +78,13 @@ type DeadLetter struct {
 // Group returns the effective configs of a group. Overrides are clamped, because the broker's
 // bounds may have changed since the controller validated them.
 func (b *Broker) Group(id string, img *metadata.Image) Group {
-	g := Group{Bounded: b.Default, OffsetReset: "latest", Renew: true,
-		DeadLetter: DeadLetter{Prefix: b.DeadLetterPrefix, Create: b.DeadLetterCreate}}
-	for _, node := range [...]string{"", strconv.Itoa(int(b.Node))} {
-		dynamic := configs(img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: node}])
-		dynamic.millis(&g.AssignmentInterval, "group.share.assignment.interval.ms", b.Min.AssignmentInterval, b.Max.AssignmentInterval)
-		dynamic.flag(&g.DeadLetter.Create, "errors.deadletterqueue.auto.create.topics.enable")
-		if prefix, set := dynamic["errors.deadletterqueue.topic.name.prefix"]; set {
-			g.DeadLetter.Prefix = strings.TrimSpace(prefix)
-		}
-	}
+	dynamic := configdef.View{Image: img, Node: b.Node}
+	g := Group{Bounded: b.Default, OffsetReset: "latest", Renew: true, DeadLetter: DeadLetter{
+		Prefix: configdef.ErrorsDeadletterqueueTopicNamePrefix.Or(dynamic, b.DeadLetterPrefix),
+		Create: configdef.ErrorsDeadletterqueueAutoCreateTopicsEnable.Or(dynamic, b.DeadLetterCreate),
+	}}
+	interval := configdef.Millis(configdef.GroupShareAssignmentIntervalMs.Or(dynamic, b.Default.AssignmentInterval.Milliseconds()))
+	g.AssignmentInterval = min(max(interval, b.Min.AssignmentInterval), b.Max.AssignmentInterval)
 	own := configs(img.Configs[metadata.Resource{Type: metadata.GroupResource, Name: id}])
 	if len(own) == 0 {
 		return g
