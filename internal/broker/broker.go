@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/fetcher"
 	"tidemark/internal/journal"
 	"tidemark/internal/latency"
@@ -78,12 +79,10 @@ type Config struct {
 	Epoch    func() model.BrokerEpoch // of the current registration
 	FS       vfs.FS
 	Dirs     []Dir
-	Listener string // inter.broker.listener.name, upper case
-	// Defaults are topic configurations from the static configuration, by their
-	// topic names.
-	Defaults map[string]string
+	Listener string           // inter.broker.listener.name, upper case
+	Defaults configdef.Static // the node's file
 	// LastDefaults are the retention settings among the Defaults of the previous run, if they have changed.
-	LastDefaults map[string]string
+	LastDefaults configdef.Static
 
 	Producers *partition.ProducerMemory // nil: unlimited
 	Remote    partition.RemoteLog       // nil: no tiered storage

@@ -446,7 +446,9 @@ func TestSettlesRefusals(t *testing.T) {
 }
 
 func TestEffectiveConfiguration(t *testing.T) {
-	set := func(c *Config) { c.Defaults = map[string]string{"retention.ms": "1000", "min.insync.replicas": "2"} }
+	set := func(c *Config) {
+		c.Defaults = map[string]string{"log.retention.ms": "1000", "min.insync.replicas": "2"}
+	}
 	inBubble(t, 1, set, func(t *testing.T, n *node) {
 		n.apply(t, true, append(cluster(), topic("a"), part("a", 0, 1, 1))...)
 		conf := func(typ metadata.ResourceType, name, key, value string) metadata.Record {
@@ -495,7 +497,7 @@ func TestEffectiveConfiguration(t *testing.T) {
 
 // With flush on ack the high watermark waits for the disk, and gets there.
 func TestFlushOnAck(t *testing.T) {
-	set := func(c *Config) { c.Defaults = map[string]string{"flush.messages": "1"} }
+	set := func(c *Config) { c.Defaults = map[string]string{"log.flush.interval.messages": "1"} }
 	inBubble(t, 1, set, func(t *testing.T, n *node) {
 		n.apply(t, true, append(cluster(), topic("a"), part("a", 0, 1, 1))...)
 		n.produce(t, tpOf("a", 0), 10)

@@ -13,7 +13,6 @@ import (
 )
 
 const (
-	adaptiveThrottle = "tidemark.reassignment.adaptive.throttle.enable"
 	// copyLinger keeps the learned rate between two moves of one operation.
 	copyLinger = 10 * time.Second
 	// isrLagSteps is after how many steps an uncommitted record shows that the ISR is behind.

@@ -5,19 +5,16 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/setting"
 )
 
 // cordonedDirs resolves cordoned.log.dirs (KIP-1066). It is a per-broker config, and "*" names
 // every directory.
-func (b *Broker) cordonedDirs(l lookup) []model.DirectoryID {
-	paths := b.cfg.CordonedDirs
-	if value, ok := l.broker["cordoned.log.dirs"]; ok {
-		paths = setting.Members(value)
-	}
+func (b *Broker) cordonedDirs(v configdef.View) []model.DirectoryID {
+	paths := configdef.CordonedLogDirs.Or(v, b.cfg.CordonedDirs)
 	ids := []model.DirectoryID{}
 	for _, d := range b.cfg.Dirs {
 		if slices.ContainsFunc(paths, func(path string) bool { return path == "*" || filepath.Clean(path) == d.Path }) {
@@ -30,7 +27,7 @@ func (b *Broker) cordonedDirs(l lookup) []model.DirectoryID {
 // applyCordon runs before replicas are placed. The other settings apply afterwards, which is too late
 // for a replica that arrives in the same image as the cordon. The caller holds apply.
 func (b *Broker) applyCordon(img *metadata.Image) {
-	s, dirs := *b.tuned.Load(), b.cordonedDirs(b.lookup(img, ""))
+	s, dirs := *b.tuned.Load(), b.cordonedDirs(b.configView(img))
 	if slices.Equal(dirs, s.disks.Cordoned) {
 		return
 	}
@@ -59,13 +56,13 @@ func (b *Broker) CordonedDirs() []model.DirectoryID {
 // cordon that follows from them, or ctx is done.
 func (b *Broker) AwaitCordon(ctx context.Context, applied func(configs map[string]string) bool) {
 	b.Await(ctx, func(img *metadata.Image) bool {
-		l, self := b.lookup(img, ""), img.Brokers[b.cfg.Self]
+		v, self := b.configView(img), img.Brokers[b.cfg.Self]
 		if self == nil || img.MetadataVersion() < controller.LevelOfCordons {
-			return applied(l.broker)
+			return applied(v.NodeConfigs())
 		}
 		sorted := func(ids []model.DirectoryID) []model.DirectoryID {
 			return slices.SortedFunc(slices.Values(ids), model.UUID.Compare)
 		}
-		return applied(l.broker) && slices.Equal(sorted(b.cordonedDirs(l)), sorted(self.CordonedDirs))
+		return applied(v.NodeConfigs()) && slices.Equal(sorted(b.cordonedDirs(v)), sorted(self.CordonedDirs))
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/api/configs"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/record"
@@ -149,8 +150,7 @@ func serveFile(t *testing.T, file map[string]string) (map[string]string, func(*m
 		t.Fatal(err)
 	}
 	node, h := &describer{Config: c}, api.New(api.Options{})
-	configs.RegisterDescribeConfigs(h, configs.Options{Self: 1, View: node, Static: node,
-		Defaults: controller.Defaults{Node: 1, Static: c.Topics.Defaults}})
+	configs.RegisterDescribeConfigs(h, configs.Options{Self: 1, View: node, Static: node})
 	api.RegisterApiVersions(h, nil)
 	conn, _ := apitest.Serve(t, h)
 	return c.Topics.Defaults, func(img *metadata.Image, name string) string {
@@ -180,19 +180,17 @@ func images(def setting.Def, synonyms []string) (all []*metadata.Image) {
 }
 
 func TestReplicasUseTheDescribedConfigs(t *testing.T) {
-	for _, k := range controller.TopicConfigs() {
+	for _, k := range configdef.TopicConfigs() {
 		t.Run(k.Name, func(t *testing.T) {
-			images := images(k.Def, k.Synonyms)
-			for _, file := range contents(k.Synonyms, samples(k.Def, 4)) {
+			images := images(k.Def, k.SynonymNames())
+			for _, file := range contents(k.SynonymNames(), samples(k.Def, 4)) {
 				static, describe := serveFile(t, file)
 				for _, img := range images {
 					shown := describe(img, k.Name)
-					if normal, err := k.Normal(shown); err == nil {
-						shown = normal
-					} else {
-						continue // an invalid value is shown as it is stored
+					decided := controller.Defaults{Node: 1, Static: static}.View(img).Resolve("t", k).Text
+					if normal, err := k.Normal(decided); err == nil {
+						decided = normal
 					}
-					decided, _ := k.Normal(controller.Defaults{Node: 1, Static: static}.Value(img, "t", k.Name))
 					used := fmt.Sprint(usedByReplica(img, static)[k.Name])
 					agrees := used == shown || slices.Contains(unread, k.Name)
 					if follows, ok := derived[k.Name+"="+shown]; ok {

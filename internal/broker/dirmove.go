@@ -7,8 +7,6 @@ import (
 	"tidemark/internal/model"
 )
 
-const dirMoveRate = "replica.alter.log.dirs.io.max.bytes.per.second"
-
 // switchDir implements logdir.Config.SwitchDir. The replica keeps its role and its state, so
 // only what names its directory has to follow.
 func (b *Broker) switchDir(r *logdir.Replica, commit func() bool) {

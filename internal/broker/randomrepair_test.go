@@ -131,7 +131,8 @@ func runRepairHistory(t *testing.T, seed uint64, reached map[string]int) {
 	v.configure = func(cfg *Config) {
 		cfg.Events, cfg.LagTimeMax = repairJournal{c, cfg.Self}, 10*time.Second
 		cfg.LogsCompared, cfg.RepairsArbitrated = func() bool { return true }, func() bool { return seed%5 != 0 }
-		cfg.Defaults = map[string]string{"segment.bytes": "600", "delete.retention.ms": "3000", "min.cleanable.dirty.ratio": "0.01"}
+		cfg.Defaults = map[string]string{"log.segment.bytes": "600", "log.cleaner.delete.retention.ms": "3000",
+			"log.cleaner.min.cleanable.ratio": "0.01"}
 		cfg.Disks.ScrubRate, cfg.Disks.TombstoneHold = 1<<30/scrubEvery, time.Hour
 		cfg.Disks.Tuning.CleanerBackoff, cfg.Disks.Tuning.DedupeBytes = time.Duration(cfg.Self)*3*time.Second, 1<<16
 	}

@@ -64,7 +64,9 @@ func TestComparedImagesHideAFencing(t *testing.T) {
 }
 
 func TestUnreadableRetentionDeletesNothing(t *testing.T) {
-	set := func(c *Config) { c.Defaults = map[string]string{"retention.ms": "1000", "retention.bytes": "1"} }
+	set := func(c *Config) {
+		c.Defaults = map[string]string{"log.retention.ms": "1000", "log.retention.bytes": "1"}
+	}
 	inBubble(t, 1, set, func(t *testing.T, n *node) {
 		records := append(cluster(), topic("a"), part("a", 0, 1, 1))
 		for _, name := range []string{"retention.ms", "retention.bytes"} {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/health"
 	"tidemark/internal/journal"
 	"tidemark/internal/logdir"
@@ -18,7 +19,6 @@ const maxCleaners = 64
 type settings struct {
 	fetchers        int   // num.replica.fetchers
 	recoveryThreads int   // num.recovery.threads.per.data.dir; counts at the next start
-	verifyTxns      bool  // transaction.partition.verification.enable
 	leaderRate      int64 // leader.replication.throttled.rate
 	followerRate    int64 // follower.replication.throttled.rate
 	disks           logdir.Tuning
@@ -27,51 +27,39 @@ type settings struct {
 	isolate          bool // tidemark.degraded.broker.policy
 }
 
-// settings resolves them: a dynamic value of this broker goes before one of all
-// brokers, and that before the static one. Values out of range leave the
-// weaker one.
+// settings resolves them. The file's values come from Config, where the machine's defaults have completed them.
 func (b *Broker) settings(img *metadata.Image) *settings {
-	l, disks := b.lookup(img, ""), b.cfg.Disks.Tuning
+	v, disks := configdef.View{Image: img, Node: b.cfg.Self}, b.cfg.Disks.Tuning
+	duration := func(k configdef.Typed[int64], static time.Duration) time.Duration {
+		return configdef.Millis(k.Or(v, static.Milliseconds()))
+	}
+	threads := func(k configdef.Typed[int64], static int) int {
+		if n := k.Or(v, int64(static)); float64(n) >= k.Min && n <= math.MaxInt32 {
+			return int(n)
+		}
+		return static
+	}
 	s := &settings{
-		fetchers:        int(l.atLeast(1, "num.replica.fetchers", int64(b.cfg.FetcherLoops))),
-		recoveryThreads: int(l.atLeast(1, "num.recovery.threads.per.data.dir", int64(b.cfg.RecoveryThreads))),
-		verifyTxns:      b.cfg.VerifyTxns,
-		leaderRate:      l.rate(leaderRate),
-		followerRate:    l.rate(followerRate),
+		fetchers:        threads(configdef.NumReplicaFetchers, b.cfg.FetcherLoops),
+		recoveryThreads: threads(configdef.NumRecoveryThreadsPerDataDir, b.cfg.RecoveryThreads),
+		leaderRate:      throttleRate(v, configdef.LeaderReplicationThrottledRate),
+		followerRate:    throttleRate(v, configdef.FollowerReplicationThrottledRate),
 		disks: logdir.Tuning{
-			ProducerExpiry: l.millis("producer.id.expiration.ms", disks.ProducerExpiry.Milliseconds()),
-			Cleaners:       int(min(l.atLeast(0, "log.cleaner.threads", int64(disks.Cleaners)), maxCleaners)),
-			CleanerBackoff: max(l.millis("log.cleaner.backoff.ms", disks.CleanerBackoff.Milliseconds()), time.Millisecond),
-			CleanerRate:    l.float("log.cleaner.io.max.bytes.per.second", disks.CleanerRate),
-			MoveRate:       float64(max(l.rate(dirMoveRate), 1)),
-			DedupeBytes:    l.int("log.cleaner.dedupe.buffer.size", disks.DedupeBytes),
-			Cordoned:       b.cordonedDirs(l),
+			ProducerExpiry: duration(configdef.ProducerIDExpirationMs, disks.ProducerExpiry),
+			Cleaners:       min(threads(configdef.LogCleanerThreads, disks.Cleaners), maxCleaners),
+			CleanerBackoff: max(duration(configdef.LogCleanerBackoffMs, disks.CleanerBackoff), time.Millisecond),
+			CleanerRate:    configdef.LogCleanerIOMaxBytesPerSecond.Or(v, disks.CleanerRate),
+			MoveRate:       float64(max(throttleRate(v, configdef.ReplicaAlterLogDirsIOMaxBytesPerSecond), 1)),
+			DedupeBytes:    configdef.LogCleanerDedupeBufferSize.Or(v, disks.DedupeBytes),
+			Cordoned:       b.cordonedDirs(v),
 		},
+		adaptiveThrottle: configdef.ReassignmentAdaptiveThrottleEnable.Or(v, b.cfg.AdaptiveThrottle),
+		isolate:          configdef.DegradedBrokerPolicy.Or(v, b.cfg.DegradedPolicy) == health.PolicyIsolate,
 	}
-	if s.adaptiveThrottle = b.cfg.AdaptiveThrottle; l.has(adaptiveThrottle) {
-		s.adaptiveThrottle = l.bool(adaptiveThrottle)
-	}
-	s.isolate = l.str(health.PolicyConfig, b.cfg.DegradedPolicy) == health.PolicyIsolate
 	if b.cfg.NoCleaner {
 		s.disks.Cleaners = 0
 	}
-	if l.has("transaction.partition.verification.enable") {
-		s.verifyTxns = l.bool("transaction.partition.verification.enable")
-	}
 	return s
-}
-
-func (l lookup) has(name string) (ok bool) {
-	l.candidates(name, func(string, int64) bool { ok = true; return true })
-	return ok
-}
-
-// atLeast is int, for settings that must not be below low.
-func (l lookup) atLeast(low int64, name string, def int64) int64 {
-	if n := l.int(name, def); n >= low && n <= math.MaxInt32 {
-		return n
-	}
-	return def
 }
 
 // tune applies changed settings. The caller holds apply.

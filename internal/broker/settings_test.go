@@ -8,6 +8,13 @@ import (
 	"tidemark/internal/metadata"
 )
 
+const (
+	leaderRate       = "leader.replication.throttled.rate"
+	followerRate     = "follower.replication.throttled.rate"
+	dirMoveRate      = "replica.alter.log.dirs.io.max.bytes.per.second"
+	adaptiveThrottle = "tidemark.reassignment.adaptive.throttle.enable"
+)
+
 func set(name, key, value string) metadata.Record {
 	r := &metadata.ConfigRecord{Type: metadata.BrokerResource, Resource: name, Name: key}
 	if value != "" {
@@ -19,7 +26,7 @@ func set(name, key, value string) metadata.Record {
 // Settings of all brokers and of this one count from the metadata that brings
 // them, also at the first start; what is taken back leaves the weaker value.
 func TestSettingsChangeAtRunTime(t *testing.T) {
-	inBubble(t, 1, func(c *Config) { c.FetcherLoops, c.Defaults = 2, map[string]string{"max.message.bytes": "500"} },
+	inBubble(t, 1, func(c *Config) { c.FetcherLoops, c.Defaults = 2, map[string]string{"message.max.bytes": "500"} },
 		func(t *testing.T, n *node) {
 			n.apply(t, true, append(cluster(), set("", "num.replica.fetchers", "6"))...)
 			want(t, "at the start", n.take(), "6 fetchers")

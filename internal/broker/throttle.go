@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
@@ -102,8 +103,6 @@ func (t *throttle) stop() {
 
 // Names of the throttles.
 const (
-	leaderRate       = "leader.replication.throttled.rate"
-	followerRate     = "follower.replication.throttled.rate"
 	leaderReplicas   = "leader.replication.throttled.replicas"
 	followerReplicas = "follower.replication.throttled.replicas"
 )
@@ -140,15 +139,15 @@ func (b *Broker) throttles(img *metadata.Image, tp model.TopicPartition, s *part
 		if id == b.cfg.Self || !all && !slices.Contains(who, id) {
 			continue
 		}
-		if lookupFor(img, id, "", nil).rate(followerRate) < replica.Unlimited {
+		if throttleRate(configdef.View{Image: img, Node: id}, configdef.FollowerReplicationThrottledRate) < replica.Unlimited {
 			s.ThrottledFollowers = append(s.ThrottledFollowers, id)
 		}
 	}
 }
 
-// rate is a throttle's bytes per second.
-func (l lookup) rate(name string) int64 {
-	if n := l.int(name, replica.Unlimited); n >= 0 {
+// throttleRate is a throttle's bytes per second.
+func throttleRate(v configdef.View, k configdef.Typed[int64]) int64 {
+	if n := k.Or(v, replica.Unlimited); n >= 0 {
 		return n
 	}
 	return replica.Unlimited

@@ -3,12 +3,11 @@ package broker
 import (
 	"context"
 	"math"
-	"strings"
 	"time"
 
 	"tidemark/internal/commitlog"
+	"tidemark/internal/configdef"
 	"tidemark/internal/fetcher"
-	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 )
@@ -16,37 +15,34 @@ import (
 // inheritsRetention is the value of local.retention.* that stands for retention.*.
 const inheritsRetention = -2
 
-const fastFollowers = "follower.fetch.last.tiered.offset.enable"
-
 // Tiers reports whether this broker has tiered storage enabled.
 func (b *Broker) Tiers() bool { return b.cfg.Remote != nil }
 
 // resolveTier adds the settings of tiered storage to c, which has the total retention.
-func (b *Broker) resolveTier(img *metadata.Image, l lookup, topic string, c *topicConfig) {
-	own := func(name string) bool { return strings.EqualFold(strings.TrimSpace(l.own[name]), "true") }
+func (b *Broker) resolveTier(v configdef.View, topic string, c *topicConfig) {
+	img := v.Image
 	_, disabling := img.TierDisabling(topic)
 	t := partition.TierSettings{
 		Disabling:       disabling,
 		Enabled:         img.IsTiered(topic),
-		CopyDisabled:    own("remote.log.copy.disable") || b.cfg.Remote == nil || disabling,
-		DeleteOnDisable: own("remote.log.delete.on.disable") || img.PurgesTier(topic),
+		CopyDisabled:    v.Bool(topic, configdef.RemoteLogCopyDisable) || b.cfg.Remote == nil || disabling,
+		DeleteOnDisable: v.Bool(topic, configdef.RemoteLogDeleteOnDisable) || img.PurgesTier(topic),
 	}
 	if !t.Enabled && !t.DeleteOnDisable && b.cfg.Remote == nil {
 		return
 	}
-	t.FastFollower = l.bool(fastFollowers) || !l.has(fastFollowers) && img.FastFollowersByDefault()
-	t.FastFollower = t.FastFollower && !disabling
-	t.FetchWait = l.millis("remote.fetch.max.wait.ms", 500)
-	t.ListOffsetsTimeout = l.millis("remote.list.offsets.request.timeout.ms", 30000)
-	localAge := time.Duration(localLimit(l.int("local.retention.ms", inheritsRetention),
-		int64(l.millis("local.retention.ms", inheritsRetention)), int64(c.log.Retention)))
-	localBytes := l.int("local.retention.bytes", inheritsRetention)
+	t.FastFollower = configdef.FollowerFetchLastTieredOffsetEnable.Or(v, img.FastFollowersByDefault()) && !disabling
+	t.FetchWait = v.Duration("", configdef.RemoteFetchMaxWaitMs)
+	t.ListOffsetsTimeout = v.Duration("", configdef.RemoteListOffsetsRequestTimeoutMs)
+	localAge := time.Duration(localLimit(v.Int(topic, configdef.LocalRetentionMs),
+		int64(v.Duration(topic, configdef.LocalRetentionMs)), int64(c.log.Retention)))
+	localBytes := v.Int(topic, configdef.LocalRetentionBytes)
 	localBytes = localLimit(localBytes, localBytes, c.log.RetentionBytes)
 	if t.Retention, t.RetentionBytes = -1, -1; c.log.Delete {
 		t.Retention, t.RetentionBytes = c.log.Retention, c.log.RetentionBytes
 	}
-	t.CopyLag = time.Duration(copyLag(int64(l.millis("remote.copy.lag.ms", 0)), int64(localAge)))
-	t.CopyLagBytes = copyLag(l.int("remote.copy.lag.bytes", -1), localBytes)
+	t.CopyLag = time.Duration(copyLag(int64(v.Duration(topic, configdef.RemoteCopyLagMs)), int64(localAge)))
+	t.CopyLagBytes = copyLag(v.Int(topic, configdef.RemoteCopyLagBytes), localBytes)
 	t.LocalBytes = localBytes
 	c.settings.Tier = t
 	c.log.Tier = commitlog.TierConfig{

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/auth/sasl"
 	"tidemark/internal/auth/transport"
 	"tidemark/internal/broker"
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/environ"
 	"tidemark/internal/fetcher"
@@ -106,10 +107,10 @@ type Serving struct {
 
 // Topics holds what topics get that nobody asked more of.
 type Topics struct {
-	AutoCreate bool              // auto.create.topics.enable
-	Defaults   map[string]string // topic config name -> value, from the broker's synonyms
-	Partitions int32             // num.partitions; 0 unless it is set
-	Replicas   int16             // default.replication.factor; 0 unless it is set
+	AutoCreate bool // auto.create.topics.enable
+	Defaults   configdef.Static
+	Partitions int32 // num.partitions; 0 unless it is set
+	Replicas   int16 // default.replication.factor; 0 unless it is set
 }
 
 // Offsets holds the settings of __consumer_offsets.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tidemark/internal/configdef"
 )
 
 func read(t *testing.T, name string) string {
@@ -32,7 +34,7 @@ func TestKafkaStyleFile(t *testing.T) {
 	if c.Connections.SendBuffer != 102400 {
 		t.Errorf("send buffer %d: a set value is honoured", c.Connections.SendBuffer)
 	}
-	if got := c.Topics.Defaults["retention.ms"]; got != "604800000" {
+	if got := retentionMs(c); got != "604800000" {
 		t.Errorf("retention.ms=%s", got)
 	}
 	if c.StateDir != "/var/lib/kafka/combined.tidemark" || c.MetadataDir != "/var/lib/kafka/combined" {
@@ -62,7 +64,7 @@ func TestRoleFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(c.LogDirs) != 2 || c.Topics.AutoCreate || c.Fetchers.Loops != 4 || c.Topics.Defaults["retention.ms"] != "5400000" {
+	if len(c.LogDirs) != 2 || c.Topics.AutoCreate || c.Fetchers.Loops != 4 || retentionMs(c) != "5400000" {
 		t.Fatalf("%+v", c)
 	}
 	all := strings.Join(c.Warnings, "\n")
@@ -156,7 +158,7 @@ func TestEnvironmentOverridesFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.NodeID != 7 || c.Cluster.NumPartitions != 9 || c.Rack != "az2" || c.Topics.Defaults["retention.ms"] != "-1" ||
+	if c.NodeID != 7 || c.Cluster.NumPartitions != 9 || c.Rack != "az2" || retentionMs(c) != "-1" ||
 		len(c.Warnings) != 0 {
 		t.Fatalf("%+v", c)
 	}
@@ -205,5 +207,19 @@ func TestEveryDefaultPassesItsOwnCheck(t *testing.T) {
 	}
 	if d := (values{set: map[string]Setting{}}).millis("log.flush.scheduler.interval.ms"); d != time.Duration(1<<63-1) {
 		t.Errorf("Long.MAX milliseconds became %v", d)
+	}
+}
+
+func retentionMs(c *Config) string { return c.View(nil).Resolve("", configdef.RetentionMs.Key).Text }
+
+func TestThrottleInAFileIsOnlyAWarning(t *testing.T) {
+	for _, value := range []string{"1000", "10MB"} {
+		c, err := loadSingleNode("leader.replication.throttled.rate=" + value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if rate := configdef.LeaderReplicationThrottledRate.Or(c.View(nil), -1); rate != -1 || len(c.Warnings) != 1 {
+			t.Errorf("%s: rate %d, warnings %q", value, rate, c.Warnings)
+		}
 	}
 }

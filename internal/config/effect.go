@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"tidemark/internal/configdef"
-	"tidemark/internal/controller"
 	"tidemark/internal/effect"
 	"tidemark/internal/metadata"
 )
@@ -77,14 +76,14 @@ func (c *Config) MetadataWarnings(img *metadata.Image) []string {
 		}
 	}
 	if c.Broker { // a controller's file does not show which retention the brokers have
-		for _, stored := range (controller.Defaults{Node: c.NodeID, Static: c.Topics.Defaults}).ReadOnlyConfigs(img) {
+		for _, stored := range c.View(img).ReadOnlyConfigs() {
 			warnings = append(warnings, readOnlyWarning(stored))
 		}
 	}
 	return warnings
 }
 
-func readOnlyWarning(stored controller.ReadOnlyConfig) string {
+func readOnlyWarning(stored configdef.ReadOnlyConfig) string {
 	target := "--cluster"
 	if stored.Resource.Name != "" {
 		target = "--broker " + stored.Resource.Name

@@ -86,11 +86,12 @@ func (c *Config) Shareable() []Effective {
 
 // derived are values that follow from other settings.
 func (c *Config) derived() map[string]Setting {
+	file := c.View(nil)
 	out := map[string]Setting{
 		"metadata.log.dir":   {Value: c.MetadataDir, From: "the first log directory"},
 		"tidemark.state.dir": {Value: c.StateDir, From: "the first log directory"},
-		"log.retention.ms":   {Value: c.Topics.Defaults["retention.ms"], From: "log.retention.minutes or .hours"},
-		"log.roll.ms":        {Value: c.Topics.Defaults["segment.ms"], From: "log.roll.hours"},
+		"log.retention.ms":   {Value: file.Resolve("", configdef.RetentionMs.Key).Text, From: "log.retention.minutes or .hours"},
+		"log.roll.ms":        {Value: file.Resolve("", configdef.SegmentMs.Key).Text, From: "log.roll.hours"},
 
 		"tidemark.mirror.credentials.dir": {Value: c.MirrorCredentialsDir, From: "tidemark.state.dir"},
 	}

@@ -1,12 +1,14 @@
 package config
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/setting"
 )
 
@@ -78,6 +80,10 @@ func aboutLogins(name string) bool {
 	return strings.HasPrefix(name, "sasl.") || name == "connections.max.reauth.ms"
 }
 
+// readFromView are the settings without a topic config that have no field in Config.
+var readFromView = []string{"follower.fetch.last.tiered.offset.enable", "remote.fetch.max.wait.ms",
+	"remote.list.offsets.request.timeout.ms"}
+
 // Every setting that broker.tsv marks as supported changes the resulting Config.
 func TestHonouredSettingsAreRead(t *testing.T) {
 	base := "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@localhost:9093\n" +
@@ -98,6 +104,9 @@ func TestHonouredSettingsAreRead(t *testing.T) {
 		c, err := Load(Source{Name: "f", Text: text, Environ: []string{`KAFKA_DELEGATION_TOKEN_MASTER_KEY=a\\b`}})
 		if err == nil {
 			c.Settings, c.Warnings = nil, nil
+			maps.DeleteFunc(c.Topics.Defaults, func(name, _ string) bool {
+				return configdef.BrokerSetting(name).Topic == nil && !slices.Contains(readFromView, name)
+			})
 			for name, s := range c.TLS {
 				s.Names = nil // a setting's source does not count as an effect
 				c.TLS[name] = s

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"tidemark/internal/fetcher"
 	"tidemark/internal/group"
 	"tidemark/internal/logdir"
+	"tidemark/internal/metadata"
 	"tidemark/internal/observer"
 	"tidemark/internal/quorum"
 	"tidemark/internal/quota"
@@ -146,54 +146,24 @@ func rackAware(class string) bool {
 	return strings.EqualFold(class, "rack") || strings.HasSuffix(class, "RackAwareReplicaSelector")
 }
 
-// synonyms maps a topic config to the broker setting of the same meaning and unit.
-var synonyms = map[string]string{
-	"segment.bytes": "log.segment.bytes", "segment.index.bytes": "log.index.size.max.bytes",
-	"index.interval.bytes": "log.index.interval.bytes", "flush.messages": "log.flush.interval.messages",
-	"retention.bytes": "log.retention.bytes", "max.message.bytes": "message.max.bytes", "cleanup.policy": "log.cleanup.policy",
-	"delete.retention.ms": "log.cleaner.delete.retention.ms", "min.compaction.lag.ms": "log.cleaner.min.compaction.lag.ms",
-	"max.compaction.lag.ms": "log.cleaner.max.compaction.lag.ms", "min.cleanable.dirty.ratio": "log.cleaner.min.cleanable.ratio",
-	"file.delete.delay.ms": "log.segment.delete.delay.ms", "min.insync.replicas": "min.insync.replicas",
-	"unclean.leader.election.enable": "unclean.leader.election.enable", "compression.type": "compression.type",
-	"compression.gzip.level": "compression.gzip.level", "compression.lz4.level": "compression.lz4.level",
-	"compression.zstd.level": "compression.zstd.level", "preallocate": "log.preallocate",
-	"message.timestamp.type":          "log.message.timestamp.type",
-	"message.timestamp.before.max.ms": "log.message.timestamp.before.max.ms",
-	"message.timestamp.after.max.ms":  "log.message.timestamp.after.max.ms",
-	"max.decompressed.message.bytes":  "max.decompressed.message.bytes",
-	"local.retention.ms":              "log.local.retention.ms", "local.retention.bytes": "log.local.retention.bytes",
-	"remote.copy.lag.ms": "log.remote.copy.lag.ms", "remote.copy.lag.bytes": "log.remote.copy.lag.bytes",
+// View resolves configs as this node sees them. With a nil image, only its file counts.
+func (c *Config) View(img *metadata.Image) configdef.View {
+	return configdef.View{Image: img, Node: c.NodeID, Static: c.Topics.Defaults}
 }
 
-// tierSettings have no topic config, but are resolved with those because they can change at run time.
-var tierSettings = []string{"follower.fetch.last.tiered.offset.enable", "remote.fetch.max.wait.ms",
-	"remote.list.offsets.request.timeout.ms", "remote.log.storage.system.enable"}
+// static selects the settings that are resolved at run time. None is a secret.
+func (v values) static() configdef.Static {
+	static := configdef.Static{}
+	for name, s := range v.set {
+		if k, known := Lookup(name); known && (k.Mode != configdef.ReadOnly || k.Topic != nil || name == TieredEnable) {
+			static[name] = s.Value
+		}
+	}
+	return static
+}
 
 func (c *Config) topics(v values) {
-	d := map[string]string{}
-	for topic, broker := range synonyms {
-		d[topic] = v.raw(broker)
-	}
-	for _, name := range tierSettings {
-		if _, given := v.set[name]; given {
-			d[name] = v.raw(name)
-		}
-	}
-	ms := func(t time.Duration) string {
-		if t == 1<<63-1 {
-			return strconv.FormatInt(1<<63-1, 10)
-		}
-		return strconv.FormatInt(t.Milliseconds(), 10)
-	}
-	d["retention.ms"] = "-1"
-	if r := v.firstOf(unitKey{"log.retention.ms", time.Millisecond}, unitKey{"log.retention.minutes", time.Minute},
-		unitKey{"log.retention.hours", time.Hour}); r >= 0 {
-		d["retention.ms"] = ms(r)
-	}
-	d["segment.ms"] = ms(v.firstOf(unitKey{"log.roll.ms", time.Millisecond}, unitKey{"log.roll.hours", time.Hour}))
-	d["segment.jitter.ms"] = ms(v.firstOf(unitKey{"log.roll.jitter.ms", time.Millisecond}, unitKey{"log.roll.jitter.hours", time.Hour}))
-	d["flush.ms"] = ms(v.firstOf(unitKey{"log.flush.interval.ms", time.Millisecond},
-		unitKey{"log.flush.scheduler.interval.ms", time.Millisecond}))
+	d := v.static()
 	c.Topics = Topics{AutoCreate: v.bool("auto.create.topics.enable"), Defaults: d}
 	c.Cluster = controller.Settings{
 		SessionTimeout:    v.millis("broker.session.timeout.ms"),

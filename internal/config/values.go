@@ -98,23 +98,6 @@ func scaled(n int64, unit time.Duration) time.Duration {
 	return time.Duration(max(n, math.MinInt64/int64(unit))) * unit
 }
 
-// firstOf returns the first of the synonyms that is set, scaled by its unit:
-// log.retention.ms beats .minutes beats .hours.
-func (v values) firstOf(units ...unitKey) time.Duration {
-	for _, u := range units[:len(units)-1] {
-		if v.has(u.name) {
-			return scaled(v.int64(u.name), u.unit)
-		}
-	}
-	last := units[len(units)-1]
-	return scaled(v.int64(last.name), last.unit)
-}
-
-type unitKey struct {
-	name string
-	unit time.Duration
-}
-
 // check applies the rules of broker.tsv to the merged settings. It returns every
 // error at once, so that a user mends the file in one go.
 func check(set map[string]Setting, ignore []string) (warnings []string, err error) {

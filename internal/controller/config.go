@@ -3,6 +3,7 @@ package controller
 import (
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -47,9 +48,7 @@ type Settings struct {
 	TokenPeriod   time.Duration // delegation.token.expiry.time.ms
 	TokenSweep    time.Duration // delegation.token.expiry.check.interval.ms
 
-	// Static holds this node's static values of topic configs, under the topic
-	// config's name, for example "min.insync.replicas". Absent means default.
-	Static map[string]string
+	Static configdef.Static // this node's file
 
 	// GroupLimits holds this node's settings that bound what a group may set, for
 	// example "group.consumer.min.session.timeout.ms". Absent is no bound.

@@ -6,16 +6,14 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
 	"tidemark/internal/setting"
 )
 
-const (
-	minISRConfig  = "min.insync.replicas"
-	uncleanConfig = "unclean.leader.election.enable"
-)
+const minISRConfig = "min.insync.replicas"
 
 // decideIncrementalAlterConfigs changes single configs (KIP-339); each resource
 // succeeds or fails as a whole.
@@ -133,10 +131,10 @@ func (c *Core) listOp(img *metadata.Image, res metadata.Resource, op ConfigOp, o
 			map[ConfigOpKind]string{ConfigAppend: "APPEND", ConfigSubtract: "SUBTRACT"}[op.Op], op.Name)
 	}
 	value, set := old[op.Name]
-	switch topic, ok := LookupTopicConfig(op.Name); {
+	switch topic, ok := configdef.LookupTopic(op.Name); {
 	case set:
 	case ok && res.Type == metadata.TopicResource:
-		value, _ = c.defaults().Inherited(img, topic)
+		value = c.configView(img).Resolve("", topic).Text
 	default:
 		value = def.Default
 	}
@@ -198,7 +196,7 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 		return res
 	}
 	if r.Type == metadata.TopicResource {
-		if res := c.defaults().CheckSystemTopicConfigs(t.img, r.Name, now); res.Failed() {
+		if res := CheckSystemTopicConfigs(c.configView(t.img), r.Name, now); res.Failed() {
 			return res
 		}
 		if res := c.checkTiering(t.img, requested, now); res.Failed() {
@@ -336,8 +334,5 @@ func (c *Core) topicConfigs(img *metadata.Image, entries []ConfigEntry) ([]Confi
 
 // minISRDefault is what a new cluster with ELR writes as its cluster-wide value.
 func (cfg Config) minISRDefault() string {
-	if v, ok := cfg.Static[minISRConfig]; ok {
-		return v
-	}
-	return "1"
+	return configdef.View{Static: cfg.Static}.Resolve("", configdef.MinInsyncReplicas.Key).Text
 }

@@ -5,25 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
-	"tidemark/internal/setting"
 )
-
-func TestTopicConfigTable(t *testing.T) {
-	names := make([]string, 0, len(topicConfigs))
-	for _, c := range topicConfigs {
-		names = append(names, c.Name)
-		if c.Null || c.Default == "" && c.Kind != setting.List {
-			t.Errorf("%s has no default", c.Name)
-		}
-		if err := c.Check(c.Default); err != nil {
-			t.Errorf("the default of %s: %v", c.Name, err)
-		}
-	}
-	if !slices.IsSorted(names) {
-		t.Error("the table isn't sorted by name") // LookupTopicConfig searches it
-	}
-}
 
 func TestTopicConfigCheck(t *testing.T) {
 	for _, tc := range []struct {
@@ -43,15 +27,15 @@ func TestTopicConfigCheck(t *testing.T) {
 		{"leader.replication.throttled.replicas", "0-1", false},
 		{"message.timestamp.type", "logappendtime", false},
 	} {
-		c, ok := LookupTopicConfig(tc.name)
+		c, ok := configdef.LookupTopic(tc.name)
 		if !ok {
 			t.Fatalf("%s isn't in the table", tc.name)
 		}
-		if err := c.Check(tc.value); (err == nil) != tc.ok {
+		if _, err := c.Normal(tc.value); (err == nil) != tc.ok {
 			t.Errorf("%s=%q: %v", tc.name, tc.value, err)
 		}
 	}
-	if _, ok := LookupTopicConfig("message.format.version"); ok {
+	if _, ok := configdef.LookupTopic("message.format.version"); ok {
 		t.Error("a config that Kafka 4 removed is known")
 	}
 }
@@ -171,35 +155,5 @@ func TestUpgradeToARelease(t *testing.T) {
 	r = s.decide(&UpdateFeatures{Updates: all}).(*UpdateFeaturesResponse)
 	if _, recorded := s.img.Features[metadata.KRaftVersionFeature]; r.Failed() || s.img.MetadataVersion() != 30 || recorded {
 		t.Errorf("%s, features %v", r.Result, s.img.Features)
-	}
-}
-
-// The most specific place that sets a value counts.
-func TestDefaultsOrder(t *testing.T) {
-	def, _ := LookupTopicConfig("retention.ms")
-	img := metadata.Empty()
-	d := Defaults{Node: 1}
-	expect := func(value string, source ConfigSource) {
-		t.Helper()
-		if v, s := d.Inherited(img, def); v != value || s != source {
-			t.Errorf("got %s from %d, want %s from %d", v, s, value, source)
-		}
-	}
-	expect("604800000", SourceDefault)
-	d.Static = map[string]string{"retention.ms": "1"}
-	expect("1", SourceStatic)
-	all := metadata.Resource{Type: metadata.BrokerResource}
-	img.Configs[all] = map[string]string{"log.retention.ms": "2"}
-	expect("2", SourceCluster)
-	img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: "2"}] = map[string]string{"log.retention.ms": "9"}
-	expect("2", SourceCluster)
-	img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: "1"}] = map[string]string{"log.retention.ms": "3"}
-	expect("3", SourceBroker)
-	img.Configs[metadata.Resource{Type: metadata.TopicResource, Name: "t"}] = map[string]string{"retention.ms": "4"}
-	if v := d.Value(img, "t", "retention.ms"); v != "4" {
-		t.Errorf("the topic's own value is %s", v)
-	}
-	if v := d.Value(img, "t", "nope"); v != "" {
-		t.Errorf("an unknown config has the value %q", v)
 	}
 }

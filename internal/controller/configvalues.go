@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/setting"
 )
@@ -18,8 +19,9 @@ func definition(t metadata.ResourceType, name string) (setting.Def, bool) {
 	}
 	switch t {
 	case metadata.TopicResource:
-		c, ok := LookupTopicConfig(name)
-		return c.Def, ok
+		if k, ok := configdef.LookupTopic(name); ok {
+			return k.Def, true
+		}
 	case metadata.BrokerResource:
 		return inheritedSetting(name)
 	case metadata.GroupResource:
@@ -35,11 +37,11 @@ func definition(t metadata.ResourceType, name string) (setting.Def, bool) {
 // inheritedSetting finds the broker setting behind a topic config. Only a first
 // synonym can be changed at run time.
 func inheritedSetting(broker string) (setting.Def, bool) {
-	i := slices.IndexFunc(topicConfigs, func(c TopicConfig) bool { return len(c.Synonyms) > 0 && c.Synonyms[0] == broker })
-	if i < 0 {
+	k, ok := configdef.LookupBroker(broker)
+	if !ok || k.Topic == nil || k.Mode == configdef.ReadOnly {
 		return setting.Def{}, false
 	}
-	def := topicConfigs[i].Def
+	def := k.Topic.Def
 	if def.Name = broker; broker == "log.retention.ms" || broker == "log.flush.interval.ms" {
 		def.Min = -1 << 63 // unlike the topic config, the broker config accepts any negative value
 	}
@@ -123,11 +125,11 @@ func parse(v string) (int64, bool) {
 }
 
 // Definitions lists the configs of a resource type, in no particular order. Broker configs are
-// defined in package config.
+// defined in package configdef.
 func Definitions(t metadata.ResourceType) (out []setting.Def) {
 	switch t {
 	case metadata.TopicResource:
-		for _, c := range topicConfigs {
+		for _, c := range configdef.TopicConfigs() {
 			out = append(out, c.Def)
 		}
 	case metadata.GroupResource:

@@ -1,96 +1,42 @@
 package controller
 
 import (
-	"strings"
-
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
 
-// Defaults is where one node finds the value of a topic config that the topic
-// doesn't set. Nodes may differ in it; the controller's counts for elections, each
-// broker's for its own replicas.
+// Defaults is the part of a node's configdef.View that outlasts an image.
 type Defaults struct {
-	Node model.BrokerID
-	// Static holds the node's static values under the topic config's name, with
-	// hours and minutes already turned into milliseconds.
-	Static map[string]string
+	Node   model.BrokerID
+	Static configdef.Static
 }
 
-// Inherited is the value for topics that don't set the config: from this node's
-// dynamic configs, the cluster's, this node's static ones, the default.
-func (d Defaults) Inherited(img *metadata.Image, def TopicConfig) (string, ConfigSource) {
-	if def.Name == "retention.ms" {
-		if longer := d.LongerRetention(img); longer.Resource.Name != "" {
-			return longer.RetentionMs, SourceBroker
-		} else if longer.Name != "" {
-			return longer.RetentionMs, SourceCluster
-		}
-	}
-	return d.regular(img, def)
-}
-
-// regular is Inherited without stored read-only values.
-func (d Defaults) regular(img *metadata.Image, def TopicConfig) (string, ConfigSource) {
-	if len(def.Synonyms) > 0 {
-		name := def.Synonyms[0]
-		own := metadata.Resource{Type: metadata.BrokerResource, Name: idString(d.Node)}
-		if v, ok := img.Configs[own][name]; ok {
-			return v, SourceBroker
-		}
-		if v, ok := img.Configs[metadata.Resource{Type: metadata.BrokerResource}][name]; ok {
-			return v, SourceCluster
-		}
-	}
-	if v, ok := d.Static[def.Name]; ok {
-		if v == def.Default { // a node fills in what its file doesn't say
-			return v, SourceDefault
-		}
-		return v, SourceStatic
-	}
-	return def.Default, SourceDefault
-}
-
-// Value is one config of a topic, "" for a name that isn't in the table. A topic
-// that doesn't exist has only defaults.
-func (d Defaults) Value(img *metadata.Image, topic, name string) string {
-	if v, ok := img.TopicConfig(topic)[name]; ok {
-		return v
-	}
-	def, ok := LookupTopicConfig(name)
-	if !ok {
-		return ""
-	}
-	v, _ := d.Inherited(img, def)
-	return v
-}
-
-func (d Defaults) with(img *metadata.Image, overrides map[string]string) []EffectiveConfig {
-	out := make([]EffectiveConfig, 0, len(topicConfigs))
-	for _, def := range topicConfigs {
-		e := EffectiveConfig{Name: def.Name, Source: SourceTopic}
-		var set bool
-		if e.Value, set = overrides[def.Name]; !set {
-			e.Value, e.Source = d.Inherited(img, def)
-		}
-		out = append(out, e)
-	}
-	return out
+// View resolves the configs in img.
+func (d Defaults) View(img *metadata.Image) configdef.View {
+	return configdef.View{Image: img, Node: d.Node, Static: d.Static}
 }
 
 func (c *Core) defaults() Defaults { return Defaults{Node: c.cfg.NodeID, Static: c.cfg.Static} }
 
+func (c *Core) configView(img *metadata.Image) configdef.View { return c.defaults().View(img) }
+
+// effectiveConfigs lists all configs of a topic with these overrides.
+func (c *Core) effectiveConfigs(img *metadata.Image, overrides map[string]string) []EffectiveConfig {
+	view := c.configView(img).WithOverrides(overrides)
+	out := make([]EffectiveConfig, 0, len(configdef.TopicConfigs()))
+	for _, k := range configdef.TopicConfigs() {
+		v := view.Resolve("", k)
+		out = append(out, EffectiveConfig{Name: k.Name, Value: v.Text, Source: v.Source})
+	}
+	return out
+}
+
 func (c *Core) minISR(img *metadata.Image, topic string) int { return c.defaults().MinISR(img, topic) }
 
 // MinISR is a topic's min.insync.replicas. It may be more than there are replicas.
-func (d Defaults) MinISR(img *metadata.Image, topic string) int {
-	n, ok := parse(d.Value(img, topic, minISRConfig))
-	if !ok || n < 1 {
-		return 1
-	}
-	return int(min(n, 1<<20))
-}
+func (d Defaults) MinISR(img *metadata.Image, topic string) int { return d.View(img).MinISR(topic) }
 
 func (c *Core) uncleanAllowed(img *metadata.Image, topic string) bool {
-	return strings.EqualFold(strings.TrimSpace(c.defaults().Value(img, topic, uncleanConfig)), "true")
+	return c.configView(img).Bool(topic, configdef.UncleanLeaderElectionEnable)
 }

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"math"
-	"strconv"
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -32,5 +31,3 @@ func freshID(t *step) model.TopicID {
 		}
 	}
 }
-
-func idString(id model.BrokerID) string { return strconv.Itoa(int(id)) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -94,9 +95,9 @@ func (t *step) storeRacks(id model.TopicID, rule metadata.RackRule) {
 
 // createdRacks is the entry of a CreateTopics response, which has none for the default.
 func createdRacks(rule metadata.RackRule) []EffectiveConfig {
-	e := EffectiveConfig{Name: metadata.MinRacksConfig, Value: strconv.Itoa(rule.Configured), Source: SourceCluster}
+	e := EffectiveConfig{Name: metadata.MinRacksConfig, Value: strconv.Itoa(rule.Configured), Source: configdef.Cluster}
 	if rule.Own {
-		e.Source = SourceTopic
+		e.Source = configdef.Topic
 	} else if rule.Configured == 1 {
 		return nil
 	}

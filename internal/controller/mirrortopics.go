@@ -124,7 +124,7 @@ func (c *Core) noteMirrorCompaction(t *step, r metadata.Resource, next map[strin
 	policy := next[CleanupPolicyConfig]
 	ends := policy != t.img.Configs[r][CleanupPolicyConfig] && !strings.Contains(policy, "compact")
 	state, _ := mirror.TopicOf(t.img, r.Name)
-	if ends && state.Mirror != "" && c.defaults().Compacts(t.img, r.Name) {
+	if ends && state.Mirror != "" && c.configView(t.img).Compacts(r.Name) {
 		state.WasCompacted = true
 		putMirrorTopic(t, r.Name, state)
 	}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"tidemark/internal/configdef"
 	"tidemark/internal/health"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
@@ -153,20 +154,8 @@ type CreatedTopic struct {
 type EffectiveConfig struct {
 	Name   string
 	Value  string
-	Source ConfigSource
+	Source configdef.Source
 }
-
-// ConfigSource says where an effective value comes from.
-type ConfigSource int8
-
-// The sources, from the most to the least specific.
-const (
-	SourceTopic ConfigSource = iota + 1
-	SourceBroker
-	SourceCluster
-	SourceStatic
-	SourceDefault
-)
 
 // TopicRef names a topic by id or, when the id is zero, by name.
 type TopicRef struct {

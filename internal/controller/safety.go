@@ -6,7 +6,6 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
-	"tidemark/internal/setting"
 )
 
 // The safety rules reject requests that Apache Kafka accepts although they destroy data. They depend only on
@@ -50,13 +49,6 @@ func CheckTopicDeletion(img *metadata.Image, topic string) Result {
 	}
 	return fail(PolicyViolation, "Deleting the internal topic %s destroys %s."+safetyOverride, topic, system.Holds)
 }
-
-// Deletes reports whether retention applies to a topic.
-func (d Defaults) Deletes(img *metadata.Image, topic string) bool {
-	return deletes(d.Value(img, topic, CleanupPolicyConfig))
-}
-
-func deletes(policy string) bool { return slices.Contains(setting.Members(policy), "delete") }
 
 // CheckUnregistration rejects the removal of the only registered broker that has all committed records of a
 // partition.

@@ -181,7 +181,7 @@ func (s *story) config(t *testing.T, d *datadriven.TestData) {
 		case "fence-part":
 			s.cfg.FencePart, _ = strconv.Atoi(a.Vals[0])
 		case "unclean":
-			s.cfg.Static[uncleanConfig] = "true"
+			s.cfg.Static["unclean.leader.election.enable"] = "true"
 		case "no-rebalance":
 			s.cfg.AutoRebalance = false
 		case "level":
@@ -584,3 +584,5 @@ func brokerArg(d *datadriven.TestData, name string) []model.BrokerID {
 	}
 	return ids
 }
+
+func idString(id model.BrokerID) string { return strconv.Itoa(int(id)) }

@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/setting"
@@ -20,7 +21,8 @@ func neededSystemTopic(img *metadata.Image, topic string) (model.SystemTopic, bo
 // CheckSystemTopicConfigs is a safety rule. It rejects a change after which retention or compaction removes records
 // that a system topic must keep. next holds the topic's overrides after the change. A value that is already wrong
 // may stay, so that it blocks no other change.
-func (d Defaults) CheckSystemTopicConfigs(img *metadata.Image, topic string, next map[string]string) Result {
+func CheckSystemTopicConfigs(v configdef.View, topic string, next map[string]string) Result {
+	img := v.Image
 	system, ok := model.LookupSystemTopic(topic)
 	if !ok || img.Topics.ByName[topic] == nil || SafetySuspended(img) {
 		return Result{}
@@ -29,13 +31,8 @@ func (d Defaults) CheckSystemTopicConfigs(img *metadata.Image, topic string, nex
 		return fail(PolicyViolation, "The internal topic %s must keep %s: %s removes %s."+safetyOverride,
 			topic, config, remover, system.Holds)
 	}
-	policy, overridden := next[CleanupPolicyConfig]
 	if system.Compacted {
-		if !overridden {
-			def, _ := LookupTopicConfig(CleanupPolicyConfig)
-			policy, _ = d.Inherited(img, def)
-		}
-		if deletes(policy) && !d.Deletes(img, topic) {
+		if v.WithOverrides(next).Deletes(topic) && !v.Deletes(topic) {
 			return mustKeep("cleanup.policy=compact", "with delete, retention")
 		}
 		return Result{}
@@ -48,6 +45,7 @@ func (d Defaults) CheckSystemTopicConfigs(img *metadata.Image, topic string, nex
 			return mustKeep(name+"=-1", "retention")
 		}
 	}
+	policy := next[CleanupPolicyConfig]
 	if policy != now[CleanupPolicyConfig] && !slices.Equal(setting.Members(policy), []string{"delete"}) {
 		return mustKeep("cleanup.policy=delete", "compaction")
 	}
@@ -66,26 +64,21 @@ func retainsAsMuch(now, next string) bool {
 	return limit < 0 || raised
 }
 
-// Compacts reports whether compaction applies to a topic.
-func (d Defaults) Compacts(img *metadata.Image, topic string) bool {
-	return slices.Contains(setting.Members(d.Value(img, topic, CleanupPolicyConfig)), "compact")
-}
-
 // KeepsNeededRecords reports whether a system topic that is not meant to be compacted keeps its records while they are needed.
-func (d Defaults) KeepsNeededRecords(img *metadata.Image, topic string) bool {
-	if d.Compacts(img, topic) {
+func KeepsNeededRecords(v configdef.View, topic string) bool {
+	if v.Compacts(topic) {
 		return false
 	}
-	ms, _ := parse(d.Value(img, topic, "retention.ms"))
-	bytes, _ := parse(d.Value(img, topic, "retention.bytes"))
-	expires := d.Deletes(img, topic) && (ms >= 0 || bytes >= 0)
+	ms := v.Int(topic, configdef.RetentionMs)
+	bytes := v.Int(topic, configdef.RetentionBytes)
+	expires := v.Deletes(topic) && (ms >= 0 || bytes >= 0)
 	if !expires || topic != model.RemoteLogMetadataTopic {
 		return !expires
 	}
 	// A segment's location is needed only as long as the segment.
-	return !slices.ContainsFunc(img.TieredTopics(), func(tiered string) bool {
-		tieredMs, _ := parse(d.Value(img, tiered, "retention.ms"))
-		expiresFirst := d.Deletes(img, tiered) && tieredMs >= 0 && tieredMs < ms
+	return !slices.ContainsFunc(v.Image.TieredTopics(), func(tiered string) bool {
+		tieredMs := v.Int(tiered, configdef.RetentionMs)
+		expiresFirst := v.Deletes(tiered) && tieredMs >= 0 && tieredMs < ms
 		return bytes >= 0 || !expiresFirst
 	})
 }

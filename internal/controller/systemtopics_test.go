@@ -3,6 +3,7 @@ package controller
 import (
 	"testing"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -27,7 +28,7 @@ func TestRemoteLogMetadataOutlivesTheSegments(t *testing.T) {
 			img.Topics.ByName[name] = &metadata.Topic{Name: name}
 			img.Configs[metadata.Resource{Type: metadata.TopicResource, Name: name}] = configs
 		}
-		if got := (Defaults{}).KeepsNeededRecords(img, model.RemoteLogMetadataTopic); got != tc.want {
+		if got := KeepsNeededRecords(configdef.View{Image: img}, model.RemoteLogMetadataTopic); got != tc.want {
 			t.Errorf("%+v: got %v", tc, got)
 		}
 	}

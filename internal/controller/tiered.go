@@ -1,12 +1,11 @@
 package controller
 
 import (
-	"slices"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/feature"
 	"tidemark/internal/metadata"
-	"tidemark/internal/setting"
 )
 
 const (
@@ -36,27 +35,19 @@ func (c *Core) checkTiering(img *metadata.Image, old, now map[string]string) Res
 			return res
 		}
 	}
-	value := func(name string) string {
-		if v, ok := now[name]; ok {
-			return v
-		}
-		def, _ := LookupTopicConfig(name)
-		v, _ := c.defaults().Inherited(img, def)
-		return v
-	}
-	if slices.Contains(setting.Members(value(CleanupPolicyConfig)), "compact") {
+	next := c.configView(img).WithOverrides(now)
+	if next.Compacts("") {
 		return fail(InvalidConfig, "Tiered storage does not support compacted topics. Remove compact from %s, or do not set %s.",
 			CleanupPolicyConfig, remoteStorageConfig)
 	}
-	for _, unit := range []string{"bytes", "ms"} {
-		total, _ := parse(value("retention." + unit))
-		local, _ := parse(value("local.retention." + unit))
-		lag, _ := parse(value("remote.copy.lag." + unit))
-		if res := checkLocalRetention(unit, max(total, -1), local, lag, isTrue(now[copyDisableConfig])); res.Failed() {
-			return res
-		}
+	check := func(unit string, total, local, lag configdef.Typed[int64]) Result {
+		return checkLocalRetention(unit, max(next.Int("", total), -1), next.Int("", local), next.Int("", lag),
+			next.Bool("", configdef.RemoteLogCopyDisable))
 	}
-	return Result{}
+	if res := check("bytes", configdef.RetentionBytes, configdef.LocalRetentionBytes, configdef.RemoteCopyLagBytes); res.Failed() {
+		return res
+	}
+	return check("ms", configdef.RetentionMs, configdef.LocalRetentionMs, configdef.RemoteCopyLagMs)
 }
 
 // checkLocalRetention validates the limits of one unit, in which -1 is unlimited.

@@ -110,7 +110,7 @@ func (c *Core) createTopic(t *step, nt *NewTopic, names *newNames, a Allowance, 
 	for _, e := range nt.Configs {
 		overrides[e.Name] = *e.Value
 	}
-	out.Configs = append(c.defaults().with(t.img, overrides), createdRacks(racks)...)
+	out.Configs = append(c.effectiveConfigs(t.img, overrides), createdRacks(racks)...)
 }
 
 // initialPartitions places a new topic, by hand or by the placer.

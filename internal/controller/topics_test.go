@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -134,8 +135,8 @@ func TestCreateTopicDefaultsAndBatch(t *testing.T) {
 	if fmt.Sprint(got) != want {
 		t.Errorf("got  %v\nwant %s", got, want)
 	}
-	if len(r[0].Configs) != len(TopicConfigs()) {
-		t.Errorf("%d configs in the answer, want all %d", len(r[0].Configs), len(TopicConfigs()))
+	if len(r[0].Configs) != len(configdef.TopicConfigs()) {
+		t.Errorf("%d configs in the answer, want all %d", len(r[0].Configs), len(configdef.TopicConfigs()))
 	}
 	if len(s.img.Topics.ByName) != 2 {
 		t.Errorf("%d topics, want 2", len(s.img.Topics.ByName))

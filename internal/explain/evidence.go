@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/metadata"
@@ -148,7 +149,10 @@ func (e *Evidence) FullDirs() map[model.BrokerID][]model.DirectoryID {
 
 // MinISR is min.insync.replicas of a topic as it is set, perhaps above what its
 // replicas can reach.
-func (e *Evidence) MinISR(topic string) int { return e.Defaults.MinISR(e.Image, topic) }
+func (e *Evidence) MinISR(topic string) int { return e.configView().MinISR(topic) }
+
+// configView resolves configs as Asker does.
+func (e *Evidence) configView() configdef.View { return e.Defaults.View(e.Image) }
 
 // Outside returns the replicas that are not in the ISR, except those that a reassignment is adding.
 func Outside(p *metadata.Partition) []model.BrokerID {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -37,7 +36,7 @@ func checkReadOnlyConfigs(q *inquiry) {
 		switch {
 		case len(c.unknown) > 0:
 			f.Sentence += ": its effect on " + nodeList("broker", c.unknown) + " is unknown"
-			f.Advice, f.Command = "Removing it can shorten retention. Run tidemark explain again when all brokers respond.", ""
+			f.Advice, f.Command = "Keep it until all brokers run Tidemark and respond, and then run tidemark explain again.", ""
 		case len(c.applying) > 0:
 			f.Sentence += ": it applies on " + nodeList("broker", c.applying) + " only because it lengthens retention"
 			f.Advice = "Apache Kafka would ignore it and delete the older records. Replace it with log.retention.ms:"
@@ -53,23 +52,19 @@ func checkReadOnlyConfigs(q *inquiry) {
 // readOnlyConfigs evaluates each value with every broker's own file.
 func (q *inquiry) readOnlyConfigs() (all []readOnlyConfig) {
 	for _, id := range slices.Sorted(maps.Keys(q.Image.Brokers)) {
-		fileMs, reported := "0", false // a broker without a report may have the shortest retention
-		if n := q.Nodes[id]; n != nil && n.Configs["log.retention.ms"] != "" {
-			fileMs, reported = n.Configs["log.retention.ms"], true
-		}
-		broker := controller.Defaults{Node: id, Static: map[string]string{"retention.ms": fileMs}}
-		for _, stored := range broker.ReadOnlyConfigs(q.Image) {
+		view := q.configsOf(id)
+		for _, stored := range view.ReadOnlyConfigs() {
 			i := slices.IndexFunc(all, func(c readOnlyConfig) bool { return c.resource == stored.Resource && c.name == stored.Name })
 			if i < 0 {
 				i, all = len(all), append(all, readOnlyConfig{resource: stored.Resource, name: stored.Name})
 			}
 			switch c := &all[i]; {
+			case view.Static == nil: // it can have any file, or run Apache Kafka, where more settings are dynamic
+				c.unknown = append(c.unknown, id)
 			case stored.RetentionMs == "":
 				c.ignoring = append(c.ignoring, id)
-			case reported:
-				c.applying, c.retentionMs = append(c.applying, id), stored.RetentionMs
 			default:
-				c.unknown = append(c.unknown, id)
+				c.applying, c.retentionMs = append(c.applying, id), stored.RetentionMs
 			}
 		}
 	}

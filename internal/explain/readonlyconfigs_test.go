@@ -28,7 +28,8 @@ func TestStoredReadOnlyConfigs(t *testing.T) {
 		{"a file is unknown", stored("1", ""), risk, "its effect on broker 2 is unknown"},
 		{"one broker has its own retention", func(e *Evidence) {
 			stored("48", day)(e)
-			e.Image.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: "2"}] = map[string]string{"log.retention.ms": day}
+			second := metadata.Resource{Type: metadata.BrokerResource, Name: "2"}
+			e.Image.Configs[second] = map[string]string{"log.retention.ms": "172800000"}
 		}, risk, "--broker 3 log.retention.ms=172800000 &&"},
 	})
 }

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 	"tidemark/internal/model"
@@ -147,11 +147,11 @@ func checkSuddenRetention(q *inquiry) {
 func (q *inquiry) longerRetention(topic string) string {
 	const week = 7 * 24 * time.Hour
 	var configs []string
-	ms, err := strconv.ParseInt(q.Defaults.Value(q.Image, topic, "retention.ms"), 10, 64)
-	if err == nil && ms >= 0 && ms < week.Milliseconds() {
+	ms := q.configView().Int(topic, configdef.RetentionMs)
+	if ms >= 0 && ms < week.Milliseconds() {
 		configs = append(configs, fmt.Sprint("retention.ms=", week.Milliseconds()))
 	}
-	if ms >= 0 && q.Defaults.Value(q.Image, topic, "retention.bytes") != "-1" {
+	if ms >= 0 && q.configView().Int(topic, configdef.RetentionBytes) >= 0 {
 		configs = append(configs, "retention.bytes=-1")
 	}
 	if len(configs) == 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
@@ -114,7 +115,7 @@ func checkUncleanElections(q *inquiry) {
 	for i := range q.partitions {
 		p := &q.partitions[i]
 		if len(p.Replicas) > 1 && !slices.Contains(topics, p.TP.Topic) &&
-			strings.EqualFold(q.Defaults.Value(q.Image, p.TP.Topic, "unclean.leader.election.enable"), "true") {
+			q.configView().Bool(p.TP.Topic, configdef.UncleanLeaderElectionEnable) {
 			topics = append(topics, p.TP.Topic)
 		}
 	}

@@ -3,6 +3,7 @@ package explain
 import (
 	"fmt"
 
+	"tidemark/internal/controller"
 	"tidemark/internal/model"
 )
 
@@ -18,10 +19,10 @@ func checkSystemTopicConfigs(q *inquiry) {
 		}
 		f := draft{Code: CodeInternalRetention, Culprit: named(OfTopic, t.Name), Never: true}
 		switch {
-		case t.Compacted && q.Defaults.Deletes(q.Image, t.Name):
+		case t.Compacted && q.configView().Deletes(t.Name):
 			f.Sentence = fmt.Sprintf("Topic %s has the cleanup policy delete, so retention can remove state that is still in use", t.Name)
 			f.Advice = "Make it a compacted topic:"
-		case !t.Compacted && !q.Foreign && !q.Defaults.KeepsNeededRecords(q.Image, t.Name):
+		case !t.Compacted && !q.Foreign && !controller.KeepsNeededRecords(q.configView(), t.Name):
 			f.Sentence = fmt.Sprintf("Topic %s is subject to compaction or retention, so %s can be lost", t.Name, t.Holds)
 			f.Advice = "Make it keep all records:"
 		default:
@@ -43,7 +44,7 @@ func (q *inquiry) restoreConfigsCommand(t model.SystemTopic) string {
 // adviseOnCompactedMetadata corrects the advice for failing writes to __remote_log_metadata if that topic is compacted.
 func (q *inquiry) adviseOnCompactedMetadata(f *draft) {
 	t, _ := model.LookupSystemTopic(model.RemoteLogMetadataTopic)
-	if q.Image.Topics.ByName[t.Name] == nil || !q.Defaults.Compacts(q.Image, t.Name) {
+	if q.Image.Topics.ByName[t.Name] == nil || !q.configView().Compacts(t.Name) {
 		return
 	}
 	f.Advice = "Topic " + t.Name + " is compacted, so it rejects the brokers' records, which have no key. Restore its configs:"

@@ -2,8 +2,8 @@ package explain
 
 import (
 	"slices"
-	"strconv"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/model"
 )
@@ -45,9 +45,9 @@ func consumesOnlyAs(load *report.Load, clientID, user string) (found bool) {
 // mayLoseRecords reports whether a group is behind by half of its topic's retention time. A lag in records cannot be
 // compared with a size limit, so any such limit counts.
 func (q *inquiry) mayLoseRecords(g report.SlowGroup) bool {
-	ms, err := strconv.ParseFloat(q.Defaults.Value(q.Image, g.Topic, "retention.ms"), 64)
-	if err != nil || q.Defaults.Value(q.Image, g.Topic, "retention.bytes") != "-1" {
+	ms := q.configView().Int(g.Topic, configdef.RetentionMs)
+	if q.configView().Int(g.Topic, configdef.RetentionBytes) >= 0 {
 		return true
 	}
-	return ms >= 0 && float64(g.Lag) >= g.Produced*ms/1000/2
+	return ms >= 0 && float64(g.Lag) >= g.Produced*float64(ms)/1000/2
 }

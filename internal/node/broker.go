@@ -23,7 +23,6 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/budget"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/diagnosis/history"
 	"tidemark/internal/diagnosis/readers"
@@ -285,7 +284,7 @@ func (b *brokers) register(id identity, o Options) {
 	groups.RegisterTxnOffsetCommit(b.handlers, b.groups, b.broker, b.txns)
 	txn.Register(b.handlers, txn.Options{Coordinator: b.txns, IDs: b.producers, View: b.broker, OffsetsPartitions: c.Offsets.Partitions})
 	settings := configs.Options{Self: c.NodeID, View: b.broker, Static: staticSettings{c, b.guards.certs},
-		Defaults: controller.Defaults{Node: c.NodeID, Static: c.Topics.Defaults}, Loggers: o.Loggers, Cordons: b.broker,
+		Loggers: o.Loggers, Cordons: b.broker,
 		RequestLog: o.requestLog, Caveat: c.Caveat}
 	if b.tiering != nil {
 		settings.TierState = b.tiering.TopicState

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,11 +19,11 @@ func (c *certificates) onMetadata(serving <-chan struct{}) func(*metadata.Image,
 		if len(c.endpoints) == 0 || delta != nil && len(delta.ConfigChanges()) == 0 {
 			return
 		}
-		dynamic := map[string]string{}
-		if value, ok := img.Configs[metadata.Resource{Type: metadata.BrokerResource}][config.ValidateCertificates]; ok {
+		view, dynamic := c.cfg.View(img), map[string]string{}
+		maps.Copy(dynamic, view.NodeConfigs()) // stores are never the cluster's
+		if value, ok := view.Dynamic()[config.ValidateCertificates]; ok {
 			dynamic[config.ValidateCertificates] = value
 		}
-		maps.Copy(dynamic, img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: strconv.Itoa(int(c.cfg.NodeID))}])
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if maps.Equal(dynamic, c.mu.dynamic) {

@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/clockwatch"
 	"tidemark/internal/config"
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
@@ -97,12 +98,12 @@ func (p *clockPeers) routes(img *metadata.Image) map[model.BrokerID]clockRoute {
 
 // confirmed returns the time that an operator stated for this node, for the cluster or in the file.
 func (p *clockPeers) confirmed(img *metadata.Image) time.Time {
-	set := func(broker string) int64 {
-		text := img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: broker}][trustedtime.ConfirmConfig]
-		ms, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // 0 if it is not set
-		return ms
+	var ms int64
+	for v := range (configdef.View{Image: img, Node: p.c.NodeID}).Sources("", configdef.ClockConfirmedMs.Key) {
+		stated, _ := strconv.ParseInt(v.Text, 10, 64)
+		ms = cmp.Or(ms, stated) // 0 states no time, so a weaker source counts
 	}
-	if ms := cmp.Or(set(strconv.Itoa(int(p.c.NodeID))), set(""), p.c.ClockConfirmedMs); ms > 0 {
+	if ms = cmp.Or(ms, p.c.ClockConfirmedMs); ms > 0 {
 		return time.UnixMilli(ms)
 	}
 	return time.Time{}

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -10,6 +9,7 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
+	"tidemark/internal/configdef"
 	"tidemark/internal/console"
 	"tidemark/internal/status"
 )
@@ -25,7 +25,7 @@ func (n *Node) openConsole() *console.Console {
 	o.Registry = c.Console.Registry.Client()
 	n.attempts.Proxies = c.HTTP.Proxies
 	o.Authorization, o.Attempts, o.Budget = c.HTTP.Authorization, &n.attempts, n.o.budget
-	o.BatchBytes, _ = strconv.ParseInt(cmp.Or(c.Topics.Defaults["max.message.bytes"], "1048588"), 10, 64) // was validated
+	o.BatchBytes = c.View(nil).Int("", configdef.MaxMessageBytes)
 	if c.Broker {
 		o.Broker = &console.Broker{Env: c.Env, Serving: n.serving, Bound: l.Bind(),
 			Advertised: net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(l.AdvertisedPort)), ClientAuth: c.ClientAuth(l),

@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"strconv"
 
-	"tidemark/internal/api/configs"
 	"tidemark/internal/config"
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
-	"tidemark/internal/model"
 )
 
 // dynamic applies dynamic broker configs to the listeners and logs those that have no effect. Only
@@ -34,23 +32,14 @@ func (d *dynamic) onMetadata(img *metadata.Image, delta *metadata.Delta) {
 	} else if len(delta.ConfigChanges()) == 0 {
 		return
 	}
-	set := dynamicConfigs(img, d.c.NodeID)
+	set := d.c.View(img).Dynamic()
 	for name, value := range set {
-		if why := configs.Idle(name); why != "" && d.logged[name] != value {
+		if why := configdef.BrokerSetting(name).Idle; why != "" && d.logged[name] != value {
 			d.logged[name] = value
 			d.log.Info("the updated config has no effect", "setting", name, "value", value, "reason", why)
 		}
 	}
 	d.limit(d.c.Limits(set))
-}
-
-// dynamicConfigs returns a broker's own dynamic configs on top of the cluster's.
-func dynamicConfigs(img *metadata.Image, id model.BrokerID) map[string]string {
-	set := map[string]string{}
-	for _, name := range []string{"", strconv.Itoa(int(id))} {
-		maps.Copy(set, img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: name}])
-	}
-	return set
 }
 
 func (d *dynamic) limit(n config.Network) {

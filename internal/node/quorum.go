@@ -146,8 +146,7 @@ func (ctl *controllers) register(c *config.Config, id identity, o Options) {
 	nodes.RegisterDecisions(h, ctl.active)
 	cluster.RegisterDecisions(h, kraftUpgrader{ctl.active, ctl.quorum})
 	settings := configs.Options{Self: c.NodeID, View: quorumView{ctl.quorum}, Static: staticSettings{c: c}, Caveat: c.Caveat,
-		Defaults: controller.Defaults{Node: c.NodeID, Static: c.Topics.Defaults}, Loggers: o.Loggers, RequestLog: o.requestLog}
-	settings.Log = o.Log.With("logger", "config")
+		Loggers: o.Loggers, RequestLog: o.requestLog, Log: o.Log.With("logger", "config")}
 	configs.RegisterDecisions(h, ctl.active, settings)
 	nodes.RegisterFetchMetadata(h, ctl.quorum)
 	nodes.RegisterFetchSnapshot(h, ctl.quorum)

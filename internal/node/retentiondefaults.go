@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/config"
+	"tidemark/internal/configdef"
 	"tidemark/internal/trustedtime"
 	"tidemark/internal/vfs"
 )
@@ -18,24 +19,32 @@ func retentionDefaultsPath(c *config.Config) string {
 	return filepath.Join(c.StateDir, "retention-defaults.json")
 }
 
+var retentionKeys = []*configdef.Key{configdef.RetentionMs.Key, configdef.RetentionBytes.Key, configdef.CleanupPolicy.Key}
+
+// retentionDefaults is the file's content, which has the names of the topic configs.
 func retentionDefaults(c *config.Config) map[string]string {
 	current := map[string]string{}
-	for _, name := range []string{"retention.ms", "retention.bytes", "cleanup.policy"} {
-		if v, ok := c.Topics.Defaults[name]; ok {
-			current[name] = v
-		}
+	for _, k := range retentionKeys {
+		current[k.Name] = c.View(nil).Resolve("", k).Text
 	}
 	return current
 }
 
 // changedRetentionDefaults returns the saved settings if they differ from c's. known is false if none are saved.
-func changedRetentionDefaults(c *config.Config) (last map[string]string, known bool) {
+func changedRetentionDefaults(c *config.Config) (last configdef.Static, known bool) {
+	var saved map[string]string
 	text, err := vfs.ReadFile(c.Env.FS(), retentionDefaultsPath(c))
-	if err != nil || json.Unmarshal(text, &last) != nil {
+	if err != nil || json.Unmarshal(text, &saved) != nil {
 		return nil, false
 	}
-	if maps.Equal(last, retentionDefaults(c)) {
+	if maps.Equal(saved, retentionDefaults(c)) {
 		return nil, true
+	}
+	last = configdef.Static{}
+	for _, k := range retentionKeys {
+		if value, ok := saved[k.Name]; ok {
+			last[k.Synonyms[0].Name] = value
+		}
 	}
 	return last, true
 }

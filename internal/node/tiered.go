@@ -87,7 +87,7 @@ func (b *brokers) applyToTiering(img *metadata.Image, d *metadata.Delta) {
 		return
 	}
 	if d == nil || len(d.ConfigChanges()) > 0 {
-		b.tiering.SetLimits(b.cfg.TieredLimits(dynamicConfigs(img, b.cfg.NodeID)))
+		b.tiering.SetLimits(b.cfg.TieredLimits(b.cfg.View(img).Dynamic()))
 	}
 	b.tiering.Apply(img, d)
 }

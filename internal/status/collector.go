@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/budget"
 	"tidemark/internal/clockwatch"
+	"tidemark/internal/configdef"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/diagnosis/denials"
 	"tidemark/internal/diagnosis/history"
@@ -50,11 +51,11 @@ type Options struct {
 	Rack          string
 	Roles         []string // broker, controller
 	Started       time.Time
-	LogDirs       int               // configured ones, offline or not
-	Defaults      map[string]string // of topic settings, from the node's configuration
-	Listener      string            // between brokers
-	Dial          peer.Options      // of connections to it
-	ToControllers peer.Options      // of connections to controllers that are no brokers
+	LogDirs       int // configured ones, offline or not
+	Defaults      configdef.Static
+	Listener      string       // between brokers
+	Dial          peer.Options // of connections to it
+	ToControllers peer.Options // of connections to controllers that are no brokers
 	// Certificates are those that the node uses; nil has none.
 	Certificates func() []report.Certificate
 	// TLSReloadErrors and ScramUsers fill the report.Node fields of the same names; both may be nil.

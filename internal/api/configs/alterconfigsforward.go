@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tidemark/internal/api"
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/wire"
 
@@ -127,14 +128,14 @@ func (a *alterConfigsAPI) refuse(c *api.Call, r alteredResource) error {
 func (a *alterConfigsAPI) refuseSettings(set []assignment, own bool) error {
 	fixed := slices.DeleteFunc(slices.Clone(set), func(s assignment) bool {
 		general := ofListener(s.name) // a setting of a single listener counts at start, if at all
-		return !a.fixed[s.name] && (general == s.name || slices.Contains(doors, general) || own && Renews(s.name) ||
+		return !a.fixed[s.name] && (general == s.name || limitsConnections(s.name) || own && Renews(s.name) ||
 			a.now.settings[general].Kind == "")
 	})
 	if len(fixed) > 0 {
 		return api.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]", names(fixed))
 	}
 	perBroker := slices.DeleteFunc(slices.Clone(set), func(s assignment) bool {
-		return s.name != cordonedDirs && idleSecurity[s.name] == ""
+		return configdef.BrokerSetting(s.name).Mode != configdef.PerBroker
 	})
 	if !own && len(perBroker) > 0 {
 		return api.Errorf(kerr.InvalidRequest,

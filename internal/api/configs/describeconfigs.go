@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tidemark/internal/api"
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/diagnosis/requestlog"
 	"tidemark/internal/effect"
@@ -57,8 +58,6 @@ type Options struct {
 	View api.ClusterView
 	// Static may be nil: then only dynamic configs and defaults are known.
 	Static StaticConfig
-	// Defaults give the values of topics without an override.
-	Defaults controller.Defaults
 	// Caveat returns why a static setting is not in effect, or "". It may be nil.
 	Caveat func(img *metadata.Image, name string) string
 	// Log gets a controller's warnings about the configs that it stores. It may be nil.
@@ -88,6 +87,7 @@ type describeConfigsAPI struct {
 	Options
 	settings map[string]StaticSetting
 	names    []string // of settings that are listed, sorted
+	file     configdef.Static
 }
 
 // RegisterDescribeConfigs adds DescribeConfigs.
@@ -96,10 +96,13 @@ func RegisterDescribeConfigs(h *api.Handlers, o Options) {
 }
 
 func newDescribeConfigs(o Options) *describeConfigsAPI {
-	a := &describeConfigsAPI{Options: o, settings: map[string]StaticSetting{}}
+	a := &describeConfigsAPI{Options: o, settings: map[string]StaticSetting{}, file: configdef.Static{}}
 	if o.Static != nil {
 		for _, s := range o.Static.StaticSettings() {
 			a.settings[s.Name] = s
+			if s.Value != nil {
+				a.file[s.Name] = *s.Value
+			}
 			if !s.Internal || s.Value != nil {
 				a.names = append(a.names, s.Name)
 			}
@@ -108,6 +111,16 @@ func newDescribeConfigs(o Options) *describeConfigsAPI {
 	slices.Sort(a.names)
 	a.names = slices.Compact(a.names)
 	return a
+}
+
+func (a *describeConfigsAPI) view(img *metadata.Image) configdef.View {
+	return configdef.View{Image: img, Node: a.Self, Static: a.file}
+}
+
+var configTypes = map[setting.Kind]kmsg.ConfigType{
+	setting.Boolean: kmsg.ConfigTypeBoolean, setting.String: kmsg.ConfigTypeString, setting.Int: kmsg.ConfigTypeInt,
+	setting.Short: kmsg.ConfigTypeShort, setting.Long: kmsg.ConfigTypeLong, setting.Double: kmsg.ConfigTypeDouble,
+	setting.List: kmsg.ConfigTypeList, setting.Class: kmsg.ConfigTypeClass, setting.Password: kmsg.ConfigTypePassword,
 }
 
 // configEntry is one config on its way into an answer.
@@ -230,20 +243,11 @@ func (a *describeConfigsAPI) checkSelf(name, or string) error {
 }
 
 func (a *describeConfigsAPI) topic(img *metadata.Image, topic string) []configEntry {
-	overrides := metadata.RequestedTiering(img.TopicConfig(topic))
+	view := a.view(img).WithOverrides(metadata.RequestedTiering(img.TopicConfig(topic)))
 	var out []configEntry
-	for _, def := range controller.TopicConfigs() {
-		e := configEntry{name: def.Name, kind: configTypes[def.Kind], doc: topicConfigDocs[def.Name]}
-		value, _ := a.Defaults.Inherited(img, def)
-		if len(def.Synonyms) > 0 {
-			e.synonyms = a.synonyms(img, def.Synonyms[0], def.Synonyms, true)
-		}
-		if own, ok := overrides[def.Name]; ok {
-			own = shown(&def.Def, own)
-			value = own
-			e.synonyms = slices.Insert(e.synonyms, 0, configSynonym{def.Name, own, kmsg.ConfigSourceDynamicTopicConfig})
-		}
-		e.value, e.source = &value, sourceOf(e.synonyms)
+	for _, k := range configdef.TopicConfigs() {
+		e := configEntry{name: k.Name, kind: configTypes[k.Kind], doc: k.Doc, synonyms: a.topicSynonyms(view, topic, k)}
+		e.value, e.source = new(shown(&k.Def, view.Resolve(topic, k).Text)), sourceOf(e.synonyms)
 		if e.source == kmsg.ConfigSourceStaticBrokerConfig {
 			a.addCaveat(img, &e, e.synonyms[0].name)
 		}
@@ -269,7 +273,7 @@ func (a *describeConfigsAPI) overridingUnit(img *metadata.Image, name string) st
 	if !coarse || a.settings[name].given() == nil {
 		return ""
 	}
-	if strongest := a.synonyms(img, name, family(name), true)[0].name; strongest != name {
+	if strongest := a.sources(a.view(img), "", a.key(name))[0].name; strongest != name {
 		return strongest
 	}
 	return ""
@@ -291,11 +295,7 @@ func (a *describeConfigsAPI) broker(img *metadata.Image, open bool) []configEntr
 		if s.Hidden && open && s.Kind != setting.Password && !strings.HasPrefix(name, "rsm.config.") {
 			e.kind, e.sensitive = configTypes[s.Kind], false
 		}
-		names := family(name)
-		if general := a.general(name); general != name {
-			names = []string{name, general}
-		}
-		e.synonyms = a.synonyms(img, name, names, false)
+		e.synonyms = a.synonyms(img, name)
 		e.source = sourceOf(e.synonyms)
 		switch {
 		case e.sensitive:
@@ -307,8 +307,8 @@ func (a *describeConfigsAPI) broker(img *metadata.Image, open bool) []configEntr
 		default:
 			e.value = cmp.Or(s.given(), s.byDefault())
 		}
-		if longer := a.Defaults.LongerRetention(img); longer.Name != "" && name == "log.retention.ms" {
-			e.value = &longer.RetentionMs // clients take the finest unit for the one in effect
+		if value, differs := a.correctedValue(img, name); differs && !e.sensitive {
+			e.value = &value
 		}
 		if finer := a.overridingUnit(img, name); finer != "" {
 			e.doc = effect.DocPrefix + "no effect: " + finer + " overrides it"
@@ -322,13 +322,7 @@ func (a *describeConfigsAPI) broker(img *metadata.Image, open bool) []configEntr
 // brokerNames lists the settings of this node, and what else is set for it.
 func (a *describeConfigsAPI) brokerNames(img *metadata.Image) []string {
 	names := slices.Clone(a.names)
-	for _, resource := range []string{"", strconv.Itoa(int(a.Self))} {
-		for name := range img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: resource}] {
-			if !feature.IsHidden(name) {
-				names = append(names, name)
-			}
-		}
-	}
+	names = append(names, slices.DeleteFunc(a.view(img).StoredNames(), feature.IsHidden)...)
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -374,18 +368,19 @@ var perMechanism = []string{"sasl.jaas.config", "sasl.login.callback.handler.cla
 // brokerEntry is what is known of a broker setting besides its value.
 func (a *describeConfigsAPI) brokerEntry(name string) configEntry {
 	s := a.settings[a.general(name)]
-	if t, ok := throttles[name]; ok {
-		s.Def = t
+	k := configdef.BrokerSetting(name)
+	if k.Reader == configdef.NoNode {
+		s.Def = k.Def
 	}
 	e := configEntry{name: name, kind: configTypes[s.Kind], readOnly: !dynamicSetting(name)}
 	if s.Hidden {
 		e.kind = kmsg.ConfigTypeUnknown
 	}
-	if def, ok := synonymOf(name); ok {
-		e.doc, e.kind = topicConfigDocs[def.Name], configTypes[def.Kind]
+	if k.Topic != nil && k.Mode != configdef.ReadOnly {
+		e.doc, e.kind = k.Topic.Doc, configTypes[k.Topic.Kind]
 	}
-	if why := Idle(name); why != "" {
-		e.doc = "Accepted but has no effect: " + why + "."
+	if k.Idle != "" {
+		e.doc = "Accepted but has no effect: " + k.Idle + "."
 	}
 	if def, ok := controller.RackSetting(metadata.BrokerResource, name); ok {
 		e.kind = configTypes[def.Kind]
@@ -398,43 +393,6 @@ func (a *describeConfigsAPI) brokerEntry(name string) configEntry {
 	}
 	e.sensitive = e.kind == kmsg.ConfigTypePassword || e.kind == kmsg.ConfigTypeUnknown
 	return e
-}
-
-// synonyms lists where the value of a setting comes from, strongest first.
-// names are tried in order within each source. What stands before the first
-// entry of name itself says nothing about name and is left out; of a topic's
-// config, whose unit may differ from the setting's, only defaults are.
-func (a *describeConfigsAPI) synonyms(img *metadata.Image, name string, names []string, topic bool) []configSynonym {
-	var list []configSynonym
-	longer := a.Defaults.LongerRetention(img)
-	dynamic := func(resource string, source kmsg.ConfigSource) {
-		set := img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: resource}]
-		for _, n := range names {
-			// Of a setting that exists and counts only at start, nobody has taken notice.
-			if v, ok := set[n]; ok && (dynamicSetting(n) || a.settings[n].Kind == "" ||
-				n == longer.Name && resource == longer.Resource.Name) {
-				list = append(list, configSynonym{n, a.normal(n, v), source})
-			}
-		}
-	}
-	static := func(of func(StaticSetting) *string, source kmsg.ConfigSource) {
-		for _, n := range names {
-			if v := of(a.settings[n]); v != nil {
-				list = append(list, configSynonym{n, *v, source})
-			}
-		}
-	}
-	dynamic(strconv.Itoa(int(a.Self)), kmsg.ConfigSourceDynamicBrokerConfig)
-	dynamic("", kmsg.ConfigSourceDynamicDefaultBrokerConfig)
-	static(StaticSetting.given, kmsg.ConfigSourceStaticBrokerConfig)
-	static(StaticSetting.byDefault, kmsg.ConfigSourceDefaultConfig)
-	first := slices.IndexFunc(list, func(s configSynonym) bool {
-		return s.name == name || topic && s.source != kmsg.ConfigSourceDefaultConfig
-	})
-	if first < 0 {
-		return nil
-	}
-	return list[first:]
 }
 
 // normal is a dynamic value as Kafka shows it.

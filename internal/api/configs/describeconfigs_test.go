@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/api"
 	"tidemark/internal/api/apitest"
-	"tidemark/internal/controller"
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 	"tidemark/internal/setting"
 	"tidemark/internal/wire"
@@ -81,7 +81,6 @@ func configHandlers(controllerListener bool) *api.Handlers {
 	h := api.New(api.Options{Controller: controllerListener})
 	RegisterDescribeConfigs(h, Options{
 		Self: 1, View: apitest.View{Metadata: configImage()}, Static: serverProperties(),
-		Defaults: controller.Defaults{Node: 1, Static: map[string]string{"retention.ms": "86400000", "min.insync.replicas": "2"}},
 	})
 	api.RegisterApiVersions(h, nil)
 	return h
@@ -203,8 +202,8 @@ func TestDescribeConfigsOfEveryTopicConfig(t *testing.T) {
 	req := configsReq(kmsg.ConfigResourceTypeTopic, "plain")
 	req.IncludeSynonyms = false
 	r := apitest.Ask[*kmsg.DescribeConfigsResponse](t, c, req, 4).Resources[0]
-	if len(r.Configs) != len(controller.TopicConfigs()) || len(topicConfigDocs) != len(controller.TopicConfigs()) {
-		t.Fatalf("%d configs, %d documented, want %d", len(r.Configs), len(topicConfigDocs), len(controller.TopicConfigs()))
+	if want := len(configdef.TopicConfigs()); len(r.Configs) != want {
+		t.Fatalf("%d configs, want %d", len(r.Configs), want)
 	}
 	for _, e := range r.Configs {
 		if e.Documentation == nil || *e.Documentation == "" || e.Value == nil || len(e.ConfigSynonyms) != 0 || e.ReadOnly {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/setting"
@@ -24,7 +25,7 @@ func (a *describeConfigsAPI) group(img *metadata.Image, name string) []configEnt
 		if def.Name == "streams.assignor.name" {
 			broker = "group.streams.assignors"
 		}
-		if inherited := a.synonyms(img, broker, []string{broker}, false); inherited != nil {
+		if inherited := a.synonyms(img, broker); inherited != nil {
 			return inherited
 		}
 		return []configSynonym{{def.Name, def.Default, kmsg.ConfigSourceDefaultConfig}}
@@ -89,7 +90,7 @@ func groupConfigDoc(name string) string { // flat switch
 	case "consumer.assignment.interval.ms", "share.assignment.interval.ms":
 		return "The minimum time between two target assignments."
 	case "consumer.assignor.offload.enable", "share.assignor.offload.enable":
-		return "Accepted but has no effect: " + noThreads + "."
+		return "Accepted but has no effect: " + configdef.BrokerSetting("group."+name).Idle + "."
 	case "share.auto.offset.reset":
 		return "Where the group starts in a topic that it has not consumed yet: latest, earliest or by_duration:PnDTnHnMn.nS."
 	case "share.delivery.count.limit":

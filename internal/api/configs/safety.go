@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
+	"tidemark/internal/controller"
 	"tidemark/internal/model"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,7 +19,7 @@ func (a *alterConfigsAPI) checkCleanupPolicy(c *api.Call, i int, topic string) e
 	}
 	img := a.now.View.Image()
 	next := overridesAfter(c.Msg, i, img.TopicConfig(topic))
-	return c.Unsafe(a.now.Defaults.CheckSystemTopicConfigs(img, topic, next), acl.Topic, topic)
+	return c.Unsafe(controller.CheckSystemTopicConfigs(a.now.view(img), topic, next), acl.Topic, topic)
 }
 
 // overridesAfter returns a topic's overrides after resource i of a request. An APPEND counts as a SET.
