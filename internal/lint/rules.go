@@ -94,6 +94,7 @@ func Check(files []*File) []Violation {
 		out = append(out, checkLevels(f)...)
 		out = append(out, checkPolling(f)...)
 		out = append(out, checkCauses(f)...)
+		out = append(out, checkConfigPrecedence(f)...)
 		out = append(out, checkSize(f)...)
 		out = append(out, checkWidth(f)...)
 	}
