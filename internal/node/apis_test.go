@@ -16,7 +16,7 @@ func TestTableOfAPIsIsServed(t *testing.T) {
 	b := &brokers{cfg: &config.Config{}}
 	b.register(identity{}, Options{Log: slog.New(slog.DiscardHandler)})
 	c := &controllers{handlers: api.New(api.Options{Controller: true})}
-	c.register(b.cfg, identity{}, Options{})
+	c.register(b.cfg, identity{}, Options{Log: slog.New(slog.DiscardHandler)})
 	for _, a := range wire.APIs() {
 		for _, l := range []struct {
 			name   string
