@@ -38,7 +38,7 @@ func (c *Core) alterPartition(t *step, from model.BrokerID, r *AlterPartition) A
 		if answer.Code == IneligibleReplica && hasFencedMember(el, r.ISR) {
 			// The leader now commits without the candidate. A new partition epoch keeps a delayed copy of the request from
 			// being accepted later. Fencing is the only reason that can end without a new partition or broker epoch.
-			t.emit(&metadata.PartitionChangeRecord{TopicID: r.Partition.TopicID, PartitionID: r.Partition.Partition})
+			t.emitRenewal(c.newChange(t.img, where), el, FencedBefore)
 		}
 		return answer
 	}

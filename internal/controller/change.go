@@ -32,7 +32,7 @@ type change struct {
 	unclean   []model.BrokerID // brokers whose unflushed data is gone: never in the ELR
 	election  ElectionKind
 	logs      *LogComparison // set by electByLog
-	renewed   bool           // min.insync.racks has changed: the epoch rises in any case
+	renewed   bool           // the partition epoch rises in any case
 	resetsELR bool           // and the ELR starts anew
 	gapHeld   bool           // the reassignment keeps a replica that may have older records
 	yields    bool           // the leader lacks records, and has asked to hand over
@@ -269,6 +269,15 @@ func (t *step) emitChange(ch *change, el eligibility, b ballot, why Reason, brok
 		t.noteGapHold(ch)
 	}
 	return true
+}
+
+// emitRenewal raises the partition epoch even if nothing else changes. It adds evidence only for a new leader or ISR.
+func (t *step) emitRenewal(ch *change, el eligibility, why Reason) {
+	ch.renewed = true
+	t.emit(ch.finish(el, ballotOnline))
+	if ch.next.Leader != ch.from.Leader || !slices.Equal(ch.next.ISR, ch.from.ISR) {
+		t.addEvidence(ch.evidence(el, why, model.NoBroker))
+	}
 }
 
 // Levels of metadata.version that change what is written.

@@ -56,7 +56,7 @@ const (
 	DirectoryAssigned                    // a broker placed the replica
 	DirectoryFull                        // the disk of the leader's directory takes no records
 	LeaderIncomplete                     // the leader lacks records, and stays in the ISR
-	FencedBefore                         // an earlier controller fenced the broker, and didn't finish
+	FencedBefore                         // the broker was fenced earlier, and had not left this ISR yet
 	LogsReported                         // a broker reported its replica of a leaderless partition
 	LeaderDemoted                        // the leader is draining, in maintenance or degraded
 	IntentChanged                        // placement intent was set, deleted or completed

@@ -201,14 +201,10 @@ func (c *Core) renew(t *step, ps []ref) {
 	el, ch := c.eligibility(t.img), new(change)
 	for _, p := range ps {
 		c.begins(ch, t.img, p)
-		ch.renewed = true
 		if ch.resetsELR = t.img.Meets(ch.from.Minimum(ch.rules.minISR, 1), ch.from.ISR); ch.resetsELR {
 			ch.next.LastKnownELR = nil
 		}
-		t.emit(ch.finish(el, ballotOnline))
-		if ch.next.Leader != ch.from.Leader || !slices.Equal(ch.next.ISR, ch.from.ISR) {
-			t.addEvidence(ch.evidence(el, MinRacksChanged, model.NoBroker))
-		}
+		t.emitRenewal(ch, el, MinRacksChanged)
 	}
 	t.emit(configRecord(placement.Resource, metadata.RackChangeKey, nil))
 	t.refresh()
