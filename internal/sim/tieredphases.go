@@ -64,6 +64,7 @@ func (b *broker) runPhases() {
 		switch script := &w.cfg.Phases; {
 		case !b.untiered && w.now >= script.DisableAt:
 			w.requestDisabling()
+		case w.nemesis.hold: // invariant 4
 		case b.id == script.Absent && w.now < script.DisableAt && w.now >= script.DisableAt-w.cfg.Session-second:
 			script.Absent, script.killed = 0, b.id
 			w.after(0, nil, "kill", func() { b.die(100) })
