@@ -181,8 +181,14 @@ func (p *Partition) admitFollowerLocked(core *replica.Leader, f *Fetch, res *Fet
 	if !res.Diverging && p.log.IsRemote(f.Offset) {
 		return 0, p.movedToTiered(f)
 	}
+	if p.mu.start.hasGap() {
+		res.LogStart = p.startForFollowerLocked(core, f)
+		res.Gap = p.gapForFollowerLocked(f)
+	}
 	if !res.Diverging && f.Acknowledge { // invariant 6
-		from := replica.ReplicaFetch{Broker: f.Replica, Epoch: f.ReplicaEpoch, Offset: f.Offset, LogStart: f.LogStart, Report: f.Report}
+		from := replica.ReplicaFetch{
+			Broker: f.Replica, Epoch: f.ReplicaEpoch, Offset: f.Offset, LogStart: f.LogStart, Report: f.Report, LeaderStart: res.LogStart,
+		}
 		eff, err := core.Fetched(from, p.now())
 		if err != nil {
 			p.refusedLocked(f, err)
@@ -195,10 +201,6 @@ func (p *Partition) admitFollowerLocked(core *replica.Leader, f *Fetch, res *Fet
 	}
 	res.HW, res.LSO = p.HighWatermark(), p.LastStable()
 	res.Compaction = p.leaderCompactionLocked(core)
-	if p.mu.start.hasGap() {
-		res.LogStart = p.startForFollowerLocked(core, f)
-		res.Gap = p.gapForFollowerLocked(f)
-	}
 	if p.throttledLocked(core, f) && !res.Diverging {
 		res.Withheld = true
 		return f.Offset, nil

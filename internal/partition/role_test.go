@@ -69,6 +69,45 @@ func TestPositionsEndWithTheLeaderEpoch(t *testing.T) {
 	h.wantHW(2)
 }
 
+func TestFetchAtTheLogStartOffset(t *testing.T) {
+	for name, tc := range map[string]struct {
+		deleted, followerStart model.Offset
+		joins                  bool
+	}{
+		"the leader has deleted all of the follower's offsets": {2, 0, false},
+		"the follower is empty":                                {2, 2, true},
+		"the follower sends no log start offset":               {2, model.NoOffset, true},
+		"the leader can compare a record":                      {1, 0, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t)
+			h.minISR = 1
+			h.lead(1, 1)
+			h.append(Append{}, "a", "b")
+			_, err := h.p.DeleteRecords(tc.deleted)
+			h.noError(err)
+			fetch := func(start model.Offset) (leaderStart model.Offset) {
+				res, err := h.p.Fetch(Fetch{
+					Replica: 2, ReplicaEpoch: 1, Acknowledge: true, Offset: 2, CurrentEpoch: 1, LastFetchedEpoch: 1, LogStart: start,
+				})
+				h.noError(err)
+				res.Slice.Release()
+				h.p.BrokersChanged() // proposes from the remembered position
+				h.perform()
+				return res.LogStart
+			}
+			leaderStart := fetch(tc.followerStart)
+			if joins := len(h.proposals) > 0; joins != tc.joins {
+				t.Fatalf("proposed after the first fetch: %v, want %v", joins, tc.joins)
+			}
+			fetch(leaderStart)
+			if len(h.proposals) != 1 {
+				t.Fatalf("%d proposals after the follower has adopted the log start offset, want 1", len(h.proposals))
+			}
+		})
+	}
+}
+
 func TestMinISRChangesWithTheISR(t *testing.T) {
 	h := newHost(t)
 	h.minISR = 1

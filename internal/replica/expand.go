@@ -35,7 +35,7 @@ func (l *Leader) maybeExpand(eff *Effects, f *remoteReplica, now time.Time) {
 	if f.noSpace() || !f.eligible(l.brokers.BrokerStatus(f.id)) || l.premature(f, now) {
 		return
 	}
-	if l.spares(f) {
+	if f.uncompared || l.spares(f) {
 		return
 	}
 	var isr []model.BrokerID
@@ -48,6 +48,13 @@ func (l *Leader) maybeExpand(eff *Effects, f *remoteReplica, now time.Time) {
 	e.ISR, e.MinISR = l.isr.CommittedISR(), l.EffectiveMinISR()
 	eff.Propose, eff.Evidence = l.newProposal(isr), append(eff.Evidence, e)
 	l.setISR(PendingExpand{ISR: l.isr.CommittedISR(), Adding: f.id, Sent: eff.Propose})
+}
+
+// uncompared reports whether the follower has records, and the leader has deleted all of their offsets. The divergence check
+// then passes without evidence, and the follower may already have truncated them after an earlier response. It adopts the
+// log start offset from this response, and can join with its next fetch.
+func (f *ReplicaFetch) uncompared() bool {
+	return f.LogStart != model.NoOffset && f.LogStart < f.Offset && f.Offset <= f.LeaderStart
 }
 
 // premature reports whether f must catch up fully before it joins. Below min ISR the high

@@ -141,6 +141,7 @@ type remoteReplica struct {
 	refusals        int32 // to let it join, since it last did or was registered
 	committed       bool  // in the committed ISR
 	maximal         bool  // in the maximal ISR
+	uncompared      bool  // its last fetch was; see ReplicaFetch.uncompared
 	joined, left    int   // ISR changes in this epoch
 	lastJoin        time.Time
 	lastLeft        time.Time
@@ -292,6 +293,8 @@ type ReplicaFetch struct {
 	Offset   model.Offset      // it holds everything below
 	LogStart model.Offset
 	Report   Report // what it tells of itself; zero: nothing
+	// LeaderStart is the log start offset in the response.
+	LeaderStart model.Offset
 }
 
 // Assigned returns ErrNotAssigned if id isn't a follower.
@@ -385,6 +388,7 @@ func (f *remoteReplica) fetched(from *ReplicaFetch, previous checkpoint, leo mod
 		f.refusals, f.expandNotBefore = 0, time.Time{}
 	}
 	f.leo, f.logStart, f.brokerEpoch = from.Offset, from.LogStart, from.Epoch
+	f.uncompared = from.uncompared()
 	f.meter.saw(f.leo, leo, now)
 }
 
