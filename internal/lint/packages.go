@@ -74,8 +74,8 @@ var subjects = []subject{
 	{"Shared", "Values and small functions", map[string]int{
 		"beat": 0, "immutable": 0, "invariants": 0, "legible": 0, "model": 0, "setting": 0,
 	}},
-	{"Tests", "The repository's rules, and the simulator", map[string]int{
-		"lint": 6, "sim": 6,
+	{"Tests", "The repository's rules, the simulator and the exhaustive search", map[string]int{
+		"lint": 6, "search": 6, "sim": 6,
 	}},
 }
 

@@ -190,6 +190,9 @@ func (tr *tree) long() []*suite {
 		if s.name == "histories/TestEightIdleDays" {
 			s.lane, s.flags = background, []string{"-test.timeout=10h"}
 		}
+		if s.is("internal/search") { // it needs gigabytes of memory
+			s.name, s.lane = "search", alone
+		}
 		if s.is("kubernetes") { // each starts a whole Kubernetes cluster
 			s.lane = alone
 		}
