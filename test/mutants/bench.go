@@ -24,6 +24,7 @@ var own = []string{"replica", "partition", "commitlog", "controller", "producer"
 const (
 	simulator, mirrorSimulator = "sim", "sim/mirrors"
 	histories                  = "test/histories"
+	search                     = "search"
 
 	patience = 2 * time.Minute // for one run of a package's tests
 	memory   = "4294967296"    // bytes for the same: a wrong program may fill what there is
@@ -138,6 +139,9 @@ func (b *bench) order(m mutation) []string {
 	if strings.HasPrefix(m.name, "history-") {
 		return []string{histories}
 	}
+	if m.search {
+		return []string{search}
+	}
 	home := strings.TrimPrefix(path.Dir(m.file), "internal/")
 	var pkgs []string
 	if b.simulated[path.Dir(m.file)] {
@@ -167,6 +171,9 @@ func (b *bench) test(pkg string) (verdict, error) {
 	if pkg == simulator {
 		args = append(args, "-run=^(TestCluster$|TestGray|TestHandovers|TestNoAction|TestPipelined|TestMin|TestEmptiedLogs|TestPowerLoss)",
 			"-seeds="+strconv.Itoa(b.seeds))
+	}
+	if pkg == search {
+		args = append(args, "-run=^TestSmallBounds$", "-timeout=0") // a timeout must not count as a finding
 	}
 	if pkg == histories {
 		args = []string{"test", "-vet=off", "-count=1", "-failfast", "-timeout=0", "-exec=env TIDEMARK_LONG=1", "./" + pkg,

@@ -17,6 +17,7 @@ type mutation struct {
 	file    string // slash-separated, from the root of the repository
 	rule    string // the rule that it breaks
 	late    bool   // chosen after the tests were written
+	search  bool   // the exhaustive search must find it alone
 	find    string // in file exactly once
 	replace string
 }
@@ -51,6 +52,8 @@ func parseTable(text string) ([]mutation, error) {
 			all[last].rule = rest
 		case line == "late":
 			all[last].late = true
+		case line == "search":
+			all[last].search = true
 		default:
 			return nil, fmt.Errorf("line %d: %q", i+1, line)
 		}
