@@ -32,10 +32,10 @@ func (l *Leader) maybeExpand(eff *Effects, f *remoteReplica, now time.Time) {
 	if f.committed || l.isr.Proposal() != nil || f.leo < l.hw || f.leo < l.epochStart || now.Before(f.expandNotBefore) {
 		return
 	}
-	if f.noSpace() || !f.eligible(l.brokers.BrokerStatus(f.id)) || l.premature(f, now) {
+	if f.noSpace() || !f.eligible(l.brokers.BrokerStatus(f.id)) || l.premature(f, now) || f.uncompared {
 		return
 	}
-	if f.uncompared || l.spares(f) {
+	if l.spares(f) {
 		return
 	}
 	var isr []model.BrokerID

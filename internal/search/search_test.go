@@ -42,9 +42,10 @@ func TestSmallBounds(t *testing.T) {
 	searchAll(t, []scenario{
 		{"compacted", Bounds{Replicas: 2, Records: 3, Faults: 2, MinISR: 1, Compacted: true, Kinds: []Kind{Crash, PowerLoss}}},
 		{"network", Bounds{Replicas: 2, Records: 1, Faults: 4, MinISR: 1, Kinds: []Kind{Pause, Lag, Delay}}},
-		{"rebuild", Bounds{Replicas: 3, Records: 1, Faults: 2, Actions: 1, MinISR: 2, Kinds: []Kind{Pause, Rebuild, Remove}}},
+		{"rebuild", Bounds{Replicas: 2, Records: 1, Faults: 2, Actions: 2, MinISR: 1, Kinds: []Kind{Pause, Rebuild, Reassign}}},
 		{"handover", Bounds{Replicas: 3, Records: 1, Faults: 1, Actions: 1, MinISR: 2, Kinds: anyFault(Elect)}},
 		{"delete-diverged", Bounds{Replicas: 2, Records: 3, Faults: 2, Actions: 1, MinISR: 1, Kinds: []Kind{Crash, PowerLoss, Delete}}},
+		{"elr-in-outage", Bounds{Replicas: 2, Records: 1, Faults: 3, Actions: 1, WithoutELR: true, Kinds: anyFault(SwitchELR)}},
 		{"elr-twice", Bounds{Replicas: 2, Records: 1, Faults: 2, Actions: 2, MinISR: 2, Kinds: anyFault(SwitchELR)}},
 		{"elr-and-delete", Bounds{Replicas: 2, Records: 1, Faults: 2, Actions: 3, MinISR: 1, Kinds: []Kind{Crash, SwitchELR, Delete}}},
 		{"stop", Bounds{Replicas: 2, Records: 1, Faults: 2, Actions: 1, MinISR: 2, Kinds: anyFault(Stop)}},
@@ -60,7 +61,7 @@ func TestThreeReplicas(t *testing.T) {
 		{"no-action", Bounds{Replicas: 3, Records: 2, Faults: 2, MinISR: 2, Kinds: anyFault()}},
 		{"stop", Bounds{Replicas: 3, Records: 1, Faults: 2, Actions: 1, MinISR: 2, Kinds: anyFault(Stop)}},
 		{"reassign-crash", Bounds{Replicas: 3, Records: 1, Faults: 2, Actions: 1, MinISR: 2, Kinds: []Kind{Reassign, Crash, PowerLoss}}},
-		{"reassign-network", Bounds{Replicas: 3, Records: 1, Faults: 2, Actions: 1, MinISR: 2, Kinds: []Kind{Reassign, Pause, Lag, Delay}}},
+		{"reassign-delay", Bounds{Replicas: 3, Records: 1, Faults: 2, Actions: 1, MinISR: 2, Kinds: []Kind{Reassign, Pause, Lag, Delay}}},
 	})
 }
 

@@ -173,8 +173,8 @@ func (t *term) alterPartition(p *proposal) response {
 	for _, m := range p.ISR {
 		change.ISR = append(change.ISR, controller.ISRMember{Broker: m.ID, Epoch: t.brokerEpoch(m)})
 	}
-	request := &controller.AlterPartitions{Broker: p.from.ID, Epoch: t.brokerEpoch(p.from), Partitions: []controller.AlterPartition{change}}
-	resp := t.decide(request).(*controller.AlterPartitionsResponse)
+	r := &controller.AlterPartitions{Broker: p.from.ID, Epoch: t.brokerEpoch(p.from), Partitions: []controller.AlterPartition{change}}
+	resp := t.decide(r).(*controller.AlterPartitionsResponse)
 	if resp.Failed() {
 		return response{code: resp.Code}
 	}
