@@ -37,12 +37,28 @@ the file (KAFKA_NODE_ID sets node.id, as in Apache's container image), and
 --override takes precedence over both. If CLUSTER_ID is set, unformatted log
 directories are formatted at startup.`,
 		Args: flags.ExactArgs(1, "one server.properties file"),
-		RunE: func(cmd *cobra.Command, args []string) error { return runServer(cmd.Context(), env, args[0], f) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := runServer(cmd.Context(), env, args[0], f)
+			if err != nil && f.logFormat == "json" {
+				logExit(env, err)
+			}
+			return err
+		},
 	}
 	f.Add(c)
 	f.AddStandalone(c)
 	c.Flags().StringVar(&f.logFormat, "log-format", "kafka", "log format: kafka, text or json")
 	return c
+}
+
+// logExit ends a JSON log with the cause of the exit. Standard error keeps the plain message, which scripts rely on.
+func logExit(env command.Env, cause error) {
+	if env.Catch != nil {
+		signal.Ignore(syscall.SIGPIPE) // a closed log must not change the exit code
+	}
+	env.Out = newLogOutput(env.RawOut)
+	log, _, _ := newLogger(env, "json") // fails only for an unknown format
+	log.Error("exiting after an error", "err", cause)
 }
 
 func runServer(ctx context.Context, env command.Env, file string, f serverFlags) error {
