@@ -25,6 +25,8 @@ func TestConfigCheckNamesWhatReplacesJVMOptions(t *testing.T) {
 		`EXTRA_ARGS="-javaagent:jolokia.jar=password=hunter"`:  "-javaagent:jolokia.jar in EXTRA_ARGS",
 		"KAFKA_HEAP_OPTS=-Xmx1G -Xms1G -Xmx6g":                 "GOMEMLIMIT=6GiB",
 		"KAFKA_LOG4J_OPTS=-Dlog4j2.configurationFile=a.yaml":   "--log-format",
+		"KAFKA_OPTS=-Dx=y\n-Dlog4j.rootLogger=DEBUG":           "-Dlog4j.rootLogger in KAFKA_OPTS",
+		"KAFKA_OPTS=-Dlog4j2.formatMsgNoLookups=true":          "is valid\n",
 		"KAFKA_LOG4J_ROOT_LOGLEVEL=WARN":                       "--broker-logger",
 		"KAFKA_OPTS=-Djavax.net.ssl.trustStore=/a":             "SSL_CERT_FILE",
 		"KAFKA_HEAP_OPTS=-Xmx1G|GOMEMLIMIT=1GiB":               "is valid\n",

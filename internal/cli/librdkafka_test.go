@@ -62,7 +62,7 @@ func TestCommandConfigOfLibrdkafka(t *testing.T) {
 		{"", 0, ""},
 		{"ssl.endpoint.identification.algorithm=none", 0, ""},
 		{"ssl.key.location=\nssl.key.pem=" + strings.ReplaceAll(string(key), "\n", `\n`), 0, ""},
-		{"sasl.mechanism=PLAIN\nsasl.mechanisms=GSSAPI\nsasl.password=wrong\n" + jaas, 0, ""},
+		{"sasl.mechanism=PLAIN\nsasl.mechanisms=GSSAPI\nsasl.password=wrong\n" + jaas, 0, "sasl.jaas.config takes precedence"},
 		{"ssl.ca.location=absent\n" + truststore, 0, "ignoring ssl.ca.location"},
 		{"ssl.ca.location=" + dir + "/key", 1, "ignoring ssl.ca.location"},
 	} {

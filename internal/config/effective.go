@@ -49,8 +49,8 @@ func (c *Config) Effective() []Effective {
 		if !known {
 			_, _, k, known = scoped(name)
 		}
-		known = known || dynamicOnly(name)
-		e.Note = cmp.Or(notes[k.Status], c.misplaced(name), readOnce(name))
+		known = known || dynamicOnly(name) || isURLEncodeSetting(name)
+		e.Note = cmp.Or(notes[k.Status], c.unusedSecurity(name), c.misplaced(name), readOnce(name))
 		if !known {
 			e.Note = "unknown"
 		}
@@ -113,10 +113,15 @@ func (c *Config) derived() map[string]Setting {
 	return out
 }
 
-// Idle returns the sorted names of non-default settings that do not apply to Tidemark.
+// Idle returns the sorted names of non-default settings that do not apply to Tidemark, and of security settings that no
+// listener uses.
 func (c *Config) Idle() (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
-		if k, ok := Lookup(name); ok && k.Status == Quiet && c.Settings[name].Value != k.Default {
+		k, known := Lookup(name)
+		if !known {
+			_, _, k, _ = scoped(name)
+		}
+		if k.Status == Quiet && c.Settings[name].Value != k.Default || c.unusedSecurity(name) != "" {
 			names = append(names, name)
 		}
 	}

@@ -37,7 +37,7 @@ func IsSecurityProperty(name string) bool { return securityProperty.MatchString(
 func (c *Client) ignoredProperties(set map[string]Setting) (warnings []string) {
 	byReason := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		reason := c.whyIgnored(name, set[name].Value)
+		reason := c.whyIgnored(name, set)
 		if reason == "" {
 			continue
 		}
@@ -53,7 +53,8 @@ func (c *Client) ignoredProperties(set map[string]Setting) (warnings []string) {
 }
 
 // whyIgnored returns "" for a property that needs no warning.
-func (c *Client) whyIgnored(name, value string) string {
+func (c *Client) whyIgnored(name string, set map[string]Setting) string {
+	value := set[name].Value
 	used, unused := clientPasswordProperties, clientOAuthProperties
 	if c.Login.Mechanism == sasl.OAuthBearer {
 		used, unused = unused, used
@@ -64,6 +65,8 @@ func (c *Client) whyIgnored(name, value string) string {
 		return ""
 	case strings.HasPrefix(name, "ssl.") && !c.Protocol.TLS(), strings.HasPrefix(name, "sasl.") && !c.Protocol.SASL():
 		return "security.protocol is " + string(c.Protocol)
+	case overriddenBy(name, set) != "":
+		return overriddenBy(name, set) + " takes precedence"
 	case slices.Contains(slices.Concat(clientTLSProperties, clientSASLProperties, used), name), isLibrdkafkaTLS(name):
 		return ""
 	case value != "" && value == key.Default, name == oauthPrefix+"method" && strings.EqualFold(value, "oidc"):
@@ -72,6 +75,19 @@ func (c *Client) whyIgnored(name, value string) string {
 		return "sasl.mechanism is " + c.Login.Mechanism
 	}
 	return "Tidemark's client has no such option"
+}
+
+// overriddenBy returns the Java property that takes precedence over a property of librdkafka, or "".
+func overriddenBy(name string, set map[string]Setting) string {
+	java, translated := librdkafkaNames[name]
+	isCredential := translated && java != "sasl.mechanism" || slices.Contains(clientPasswordProperties, name)
+	switch {
+	case isCredential && set[jaasKey].Value != "":
+		return jaasKey
+	case translated && set[java].Value != "" && set[java].Value != set[name].Value:
+		return java
+	}
+	return ""
 }
 
 // ignoredOptions returns a warning for the JAAS options that a mechanism does not use.

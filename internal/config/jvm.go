@@ -17,7 +17,7 @@ var (
 	exporterOption = regexp.MustCompile(`^-javaagent:[^=]+=(?:([\w.-]+|\[[\w:.]+\]):)?(\d{1,5}):.`) // [HOST:]PORT:FILE
 	heapOption     = regexp.MustCompile(`^(-Xmx\w+|-XX:MaxRAM\w*|-XX:MaxHeapSize)`)
 	heapSize       = regexp.MustCompile(`^-Xmx(\d+)([kKmMgGtT])$`)
-	log4jOption    = regexp.MustCompile(`^(-Dlog4j2?\.configuration(?:File)?|-Dkafka\.logs\.dir)=`)
+	log4jOption    = regexp.MustCompile(`^(-Dlog4j2?\.(?:configuration(?:File)?|rootLogger|level|logger\.[\w.]+)|-Dkafka\.logs\.dir)=`)
 	storeOption    = regexp.MustCompile(`^(-Djavax\.net\.ssl\.(?:trust|key)Store)=`)
 )
 

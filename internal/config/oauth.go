@@ -61,7 +61,7 @@ func (s scope) tokenCredentials(e jaas.Entry, retries int) (out Credentials, err
 	}
 	out.extensions, out.warnings = s.extensions(e)
 	out.warnings = append(out.warnings, ignoredOptions(sasl.OAuthBearer, e)...)
-	switch strings.ToLower(s.clientOnly(urlEncodeKey)) {
+	switch strings.ToLower(s.set[s.name(urlEncodeKey)].Value) {
 	case "", "false":
 	case "true":
 		g.URLEncode = true

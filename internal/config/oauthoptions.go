@@ -23,6 +23,12 @@ const (
 	urlEncodeKey    = oauthPrefix + "header.urlencode"
 )
 
+// isURLEncodeSetting reports whether name is urlEncodeKey, for one listener or for all. It is not in the table of settings,
+// because Kafka's brokers do not describe it.
+func isURLEncodeSetting(name string) bool {
+	return name == urlEncodeKey || strings.HasPrefix(name, listenerPrefix) && strings.HasSuffix(name, "."+urlEncodeKey)
+}
+
 // clientOnly returns a property that nodes do not have.
 func (s scope) clientOnly(key string) string {
 	if s.listener != "" {
@@ -78,7 +84,8 @@ func isEndpointTLSOption(name string) bool {
 func endpointTLS(e jaas.Entry, at *url.URL) (*tls.Config, error) {
 	set := map[string]Setting{}
 	for name := range e.Options {
-		if isEndpointTLSOption(name) {
+		// ssl.protocol selects nothing here. KIP-768's example sets it to SSL, which Java takes for TLS.
+		if isEndpointTLSOption(name) && name != "ssl.protocol" {
 			set[name] = Setting{Value: setting.Trim(e.Option(name)), From: "JAAS option"}
 		}
 	}

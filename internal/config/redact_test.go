@@ -48,7 +48,7 @@ listener.name.plaintext.colour=red
 	}
 	want := map[string]Effective{
 		"listener.name.plaintext.connections.max.reauth.ms": {Value: "5"},
-		"listener.name.plaintext.plain.sasl.jaas.config":    {Hides: true},
+		"listener.name.plaintext.plain.sasl.jaas.config":    {Hides: true, Note: "no effect: this node does not use SASL on PLAINTEXT"},
 		"listener.name.plaintext.colour":                    {Hides: true, Note: "unknown"},
 	}
 	for _, e := range c.Effective() {

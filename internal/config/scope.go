@@ -25,6 +25,10 @@ func perListener(key string) bool {
 		"max.connection.creation.rate", "max.connections", "num.network.threads", "principal.builder.class"}, key)
 }
 
+func perMechanism(key string) bool {
+	return slices.Contains(byMechanism, key) || strings.HasPrefix(key, oauthPrefix)
+}
+
 // of returns the settings as seen by one listener and, optionally, one SASL mechanism. The most
 // specific prefix wins.
 func (v values) of(listener, mechanism string) scope {
@@ -40,7 +44,7 @@ type scope struct {
 
 // name returns the most specific configured name for key, or key itself.
 func (s scope) name(key string) string {
-	if s.mechanism != "" && (slices.Contains(byMechanism, key) || strings.HasPrefix(key, oauthPrefix)) {
+	if s.mechanism != "" && perMechanism(key) {
 		if name := s.own + s.mechanism + "." + key; s.given(name) {
 			return name
 		}

@@ -176,6 +176,8 @@ func unknown(name string, s *Setting, ignored bool) (warning string, err error) 
 		return "", nil
 	}
 	switch {
+	case isURLEncodeSetting(name):
+		return "", nil
 	case strings.HasPrefix(name, listenerPrefix):
 		return ofNoListener(name, s.From), nil
 	case strings.HasPrefix(name, rlmm) && !strings.HasPrefix(name, metadataTopic):

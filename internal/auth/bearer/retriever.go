@@ -155,9 +155,24 @@ func (g Grant) read() (string, error) {
 
 var errTemporary = errors.New("which may be temporary")
 
+// fetch falls back to the credentials as written if the encoded ones fail. Release 0.6 ignored URLEncode, so a file that
+// sets it may have a secret that was encoded by hand.
 func (g Grant) fetch() (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchMax)
 	defer cancel()
+	token, err := g.request(ctx)
+	if id, secret := g.basicAuth(); err == nil || errors.Is(err, errTemporary) || id == g.ID && secret == g.Secret.Reveal() {
+		return token, err
+	}
+	g.URLEncode = false
+	token, fallbackErr := g.request(ctx)
+	if fallbackErr == nil || errors.Is(fallbackErr, errTemporary) {
+		return token, fallbackErr
+	}
+	return "", err
+}
+
+func (g Grant) request(ctx context.Context) (string, error) {
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if g.Scope != "" {
 		form.Set("scope", g.Scope)
