@@ -146,6 +146,7 @@ func (l *Log) write(cfg *Config, r *run) error {
 	next := r.last + 1
 	s.hints.put(int64(next-s.base), pos)
 	s.setTail(int64(next-s.base), pos)
+	s.endsInGap = false
 	l.end.Store(int64(next))
 	if due := l.o.RestartBytes; due > 0 && !s.asked && pos-s.restartPointPos.Load() >= due && l.o.OnDirty != nil {
 		s.asked = true
@@ -278,7 +279,7 @@ func (l *Log) roll(base model.Offset, snapshot bool) error {
 		}
 	}
 	l.o.Log.Debug("segment rolled", "dir", l.Dir(), "offset", base)
-	if base > l.End() { // or recovery would take the gap for a torn write
+	if base > l.End() || old.endsInGap { // or recovery would take the gap for a torn write
 		return l.updateSegmentList()
 	}
 	return nil

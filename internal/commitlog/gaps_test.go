@@ -102,23 +102,18 @@ func TestWideGaps(t *testing.T) {
 			o.OnRebuilt = func(file string, why error) { t.Errorf("%s was rebuilt: %v", file, why) }
 			l := open(t, o)
 			var offsets []model.Offset
-			truncated := false
 			for range 12 {
 				var fetched []byte
 				for at, n := l.End(), rng.IntN(3); n >= 0; at, n = at+1, n-1 {
 					at += gaps[rng.IntN(len(gaps))]
 					offsets, fetched = append(offsets, at), append(fetched, batch(at, 0, 1, 0, 10)...)
 				}
-				if must2(l.Append(fetched)); truncated { // a gap that a truncation leaves is listed by the flush after the roll
-					must(t, l.Flush(l.End()))
-				}
-				truncated = false
+				must2(l.Append(fetched))
 				switch rng.IntN(4) {
 				case 0:
 					v := l.Segments()
 					end := must2(l.TruncateTo(v[rng.IntN(len(v))].Base + gaps[rng.IntN(len(gaps))])).End
 					offsets = slices.DeleteFunc(offsets, func(at model.Offset) bool { return at >= end })
-					truncated = true
 				case 1:
 					must2(l.Compact(CompactOptions{Bound: l.End(), Now: l.now(), MapBytes: 4096}))
 				case 2:
@@ -188,5 +183,31 @@ func TestEmptyFirstSegment(t *testing.T) {
 	must2(l.ApplyRetention(written.Add(90*time.Minute), l.End())) // as in Kafka, it expires by the age of its file
 	if _, to := open(t, o).RemovedWhileClosed(); to > 0 || l.Start() != first {
 		t.Errorf("after retention, the log starts at %d, and lacks the offsets below %d", l.Start(), to)
+	}
+}
+
+func TestKillAfterTruncationIntoAGapKeepsLaterSegments(t *testing.T) {
+	for name, c := range map[string]struct {
+		kept     []model.Offset
+		disposal Disposal
+		next     model.Offset
+	}{
+		"after a batch":            {[]model.Offset{0}, Discard, 15},
+		"before the first batch":   {nil, Discard, math.MaxInt32 + 5},
+		"with a replacing segment": {nil, KeepForRepair, math.MaxInt32 + 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := memOptions(newMem(t))
+			o.RecordStart = true
+			l := open(t, o)
+			for _, at := range append(c.kept, 20) {
+				must2(l.Append(batch(at, 0, 1, 0, 10)))
+			}
+			must2(l.Truncate(10, c.disposal))
+			must(t, l.Roll()) // an empty segment is closed only by an offset that it cannot index
+			must2(l.Append(batch(c.next, 0, 1, 0, 10)))
+			must(t, l.Close(false))
+			wantHealthy(t, open(t, o), append(c.kept, c.next))
+		})
 	}
 }

@@ -86,6 +86,7 @@ type segment struct {
 	firstTS   int64 // max timestamp of the first batch, -1 none
 	firstRead bool  // firstTS is known
 	appended  bool  // to, since the log was opened
+	endsInGap bool  // a truncation has left the log end above the last batch
 	allocated int64 // bytes reserved ahead
 	maxSeen   stamp // largest timestamp so far; ts -1 if none; valid while active
 	// savedPlaces and savedStamps are how many entries, including the evicted ones, are

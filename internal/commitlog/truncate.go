@@ -195,6 +195,7 @@ func (l *Log) truncateAt(off model.Offset, remove func([]*segment) error, replac
 		gone, r = v[keep:], newSegment(&l.env, s.base, l.now())
 		r.mem.Store(&memIndex{})
 		r.setTail(int64(cut.next-s.base), 0)
+		r.endsInGap = cut.next > s.base
 	}
 	l.publish(append(slices.Clone(v[:keep]), r), l.Start(), cut.next)
 	l.epochs.truncateFromEnd(cut.next)
@@ -421,6 +422,7 @@ func (s *segment) rescanTail(f io.ReaderAt) error {
 	if tail.rel() == 0 { // at a start: the headers are what says where the log ends
 		s.setTail(int64(next-s.base), tail.pos())
 	}
+	s.endsInGap = int64(next-s.base) < tail.rel()
 	return s.readFirstTS(&scan)
 }
 
