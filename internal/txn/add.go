@@ -43,7 +43,7 @@ func (c *Core) Add(t coreio.Ticket, r Add, now time.Time) coreio.Effects {
 		p := &parkedAdd{Add: r, ticket: t, deadline: now.Add(c.cfg.AddWait), on: e}
 		e.parked, c.parked = append(e.parked, p), append(c.parked, p)
 	} else {
-		c.rejectIf(t, err)
+		c.rejectProducerIf(t, r.ID, r.Producer, err)
 	}
 	return c.flush(now)
 }
@@ -101,7 +101,7 @@ func (c *Core) resumeParked(e *entry, now time.Time) {
 			waiting = append(waiting, p)
 		} else {
 			p.on = nil
-			c.rejectIf(p.ticket, err)
+			c.rejectProducerIf(p.ticket, p.ID, p.Producer, err)
 		}
 	}
 	e.parked = waiting
@@ -127,8 +127,8 @@ func (c *Core) expireParked(now time.Time) {
 				return
 			}
 			p.on = nil
-			e.parked = slices.Delete(e.parked, 0, 1)          // both queues have the same order
-			c.rejectIf(p.ticket, c.add(p.ticket, p.Add, now)) // it may have waited for the survey
+			e.parked = slices.Delete(e.parked, 0, 1)                                    // both queues have the same order
+			c.rejectProducerIf(p.ticket, p.ID, p.Producer, c.add(p.ticket, p.Add, now)) // it may have waited for the survey
 		}
 		c.parked[0], c.parked = nil, c.parked[1:]
 	}

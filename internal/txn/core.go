@@ -33,6 +33,7 @@ type Core struct {
 
 	staged    []*entry // pending transitions that the current call will write
 	writes    map[uint64][]*entry
+	barriers  map[uint64]*rejection // by write; nil once the request has its reply (reject.go)
 	lastWrite uint64
 	parked    []*parkedAdd // in order of their deadlines
 	out       coreio.Effects
@@ -85,7 +86,8 @@ type Result struct {
 // New returns an empty Core for the given coordinator epoch.
 func New(cfg Config, cluster Cluster, epoch model.LeaderEpoch) *Core {
 	return &Core{cfg: cfg, cluster: cluster, epoch: epoch, accounts: map[account]usage{}, unsettled: map[producerPartition]int{},
-		ids: map[string]*entry{}, open: map[string]*entry{}, writes: map[uint64][]*entry{}, behind: map[string]*lag{}}
+		ids: map[string]*entry{}, open: map[string]*entry{}, writes: map[uint64][]*entry{}, behind: map[string]*lag{},
+		barriers: map[uint64]*rejection{}}
 }
 
 // Replay loads one record. The last record of an id determines its state.
@@ -120,6 +122,7 @@ func (c *Core) Apply(coreio.Record) error { return nil }
 
 // Finished takes the outcome of a write.
 func (c *Core) Finished(write uint64, err error, now time.Time) coreio.Effects {
+	c.finishBarrier(write, err)
 	entries := c.writes[write]
 	for _, e := range entries {
 		if err != nil {
@@ -230,13 +233,6 @@ func (c *Core) flush(now time.Time) coreio.Effects {
 
 func (c *Core) reply(t coreio.Ticket, r Result) {
 	c.out.Replies = append(c.out.Replies, coreio.Reply{Ticket: t, Response: r})
-}
-
-// rejectIf replies to t if err is set.
-func (c *Core) rejectIf(t coreio.Ticket, err error) {
-	if err != nil {
-		c.reply(t, Result{Producer: NoProducer, Err: err})
-	}
 }
 
 // selectEntries returns the matching entries in order of their ids (invariant 5).

@@ -196,7 +196,7 @@ func TestEndInEveryState(t *testing.T) {
 			PrepareCommit:  {busy, busy, busy, busy, busy, busy},
 			PrepareAbort:   {busy, busy, busy, busy, busy, busy},
 			CompleteCommit: {invalid, nil, nil, invalid, fenced, fenced},
-			CompleteAbort:  {invalid, nil, invalid, nil, fenced, fenced},
+			CompleteAbort:  {invalid, nil, fenced, nil, fenced, fenced},
 		},
 	} {
 		for state, row := range rows {
@@ -206,7 +206,8 @@ func TestEndInEveryState(t *testing.T) {
 				if want.Err == nil {
 					want.Producer = Producer{1, epoch + model.ProducerEpoch(version/2)}
 				}
-				if got != want || got.Err != nil && len(h.log) > 1 {
+				id, _, _ := Decode(h.log[len(h.log)-1])
+				if got != want || got.Err != nil && len(h.log) > 1 && id != "" {
 					t.Errorf("version %d, %v, column %d: got %+v, want %+v", version, state, i, got, want)
 				}
 			}

@@ -35,10 +35,12 @@
 //  8. A transaction that is open at a lower epoch gets a marker of its own only if the log has every
 //     record of that epoch, and shows that the epoch's end took effect (lookup.go), or if an unfinished
 //     abort would end it anyway. Invariant 7 keeps its producer away during the lookup.
+//  9. A request gets a fatal error that a later coordinator might not return only after a write has
+//     shown that there is none (reject.go).
 //
 // # Records (big endian)
 //
-//	key    i16 0, string transactional id
+//	key    i16 0, string transactional id; a tombstone with an empty id is a barrier (reject.go)
 //	value  i16 version, i64 producer id, i16 epoch, i32 timeout, i8 state,
 //	       nullable array of {string topic, array of i32}, i64 last update, i64 start
 //

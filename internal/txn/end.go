@@ -19,7 +19,7 @@ type End struct {
 // End commits or aborts the producer's transaction. It replies when the decision is committed,
 // before the markers are written.
 func (c *Core) End(t coreio.Ticket, r End, now time.Time) coreio.Effects {
-	c.rejectIf(t, c.end(t, r, now))
+	c.rejectProducerIf(t, r.ID, r.Producer, c.end(t, r, now))
 	return c.flush(now)
 }
 
@@ -35,6 +35,10 @@ func (c *Core) end(t coreio.Ticket, r End, now time.Time) error {
 	switch {
 	case err != nil:
 		return err
+	case retry && r.Commit && e.State == CompleteAbort && r.Version >= 2:
+		// The coordinator has aborted the transaction, as after its timeout. Kafka Streams recovers
+		// from this error, but not from ErrTxnState (KAFKA-20785).
+		return ErrProducerFenced
 	case retry && r.Commit != (e.State == CompleteCommit):
 		return coreio.ErrTxnState
 	case retry:

@@ -48,7 +48,7 @@ func (r Init) Check(cfg Config) error {
 // Init gives a producer its id and a new epoch, which fences earlier instances. If a transaction
 // is ongoing, it is aborted and the client retries after ErrConcurrent. r must have passed Check.
 func (c *Core) Init(t coreio.Ticket, r Init, now time.Time) coreio.Effects {
-	c.rejectIf(t, c.initProducer(t, r, now))
+	c.rejectProducerIf(t, r.ID, r.Current, c.initProducer(t, r, now))
 	return c.flush(now)
 }
 

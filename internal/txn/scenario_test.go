@@ -122,6 +122,7 @@ func TestFailedFirstInitLeavesNothing(t *testing.T) {
 	h.init(NoProducer)
 	add := h.add(NoProducer, p0)
 	h.finish(coreio.ErrNotAvailable)
+	h.finish(nil) // the barrier
 	if h.want(add, ErrProducerIDMapping); len(h.ids) > 0 || h.bytes != 0 {
 		t.Fatalf("%d ids, %d bytes", len(h.ids), h.bytes)
 	}
@@ -167,8 +168,8 @@ func TestTimeoutCountsFromTheFirstPartition(t *testing.T) {
 	h.advance(10 * time.Second)
 	h.deliver()
 	h.wantState(CompleteAbort, Producer{1, 1})
-	h.want(h.end(p, true, 2), coreio.ErrTxnState)
-	h.wantProducer(h.init(p), Producer{1, 1}) // the producer recovers without a restart
+	h.want(h.end(p, true, 2), ErrProducerFenced) // KAFKA-20785
+	h.wantProducer(h.init(p), Producer{1, 1})    // the producer recovers without a restart
 }
 
 func TestCompleteIsRetried(t *testing.T) {

@@ -30,6 +30,7 @@ func TestSameTransactions(t *testing.T) {
 	r := start(t, seed, "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
 		"transaction.state.log.num.partitions=3", "offsets.topic.num.partitions=3")
 	kafka, ours := newTxnSide(t, r.kafka, seed), newTxnSide(t, r.ours, seed)
+	kafka.isKafka = true
 	seen, failures := map[string]int{}, 0
 	for level := range int16(3) {
 		for _, s := range []*txnSide{kafka, ours} {

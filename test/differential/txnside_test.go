@@ -28,6 +28,7 @@ type txnSide struct {
 	*peer
 	t        *testing.T
 	rng      *rand.Rand
+	isKafka  bool
 	level    int16
 	id       string
 	state    kmsg.DescribeTransactionsResponseTransactionState
@@ -178,6 +179,10 @@ func (s *txnSide) end(id string, pid int64, epoch int16) string {
 	req := &kmsg.EndTxnRequest{Version: s.version(5, 0, 1, 2, 3, 4), TransactionalID: id, ProducerID: pid,
 		ProducerEpoch: epoch, Commit: oneOf(s, true, false)}
 	r := must[*kmsg.EndTxnResponse](s.t, s.peer, req)
+	afterAbort := req.Version >= 5 && req.Commit && s.state.State == "CompleteAbort" && epoch == s.state.ProducerEpoch-1
+	if afterAbort && s.isKafka && r.ErrorCode == kerr.InvalidTxnState.Code { // this release lacks the fix for KAFKA-20785
+		r.ErrorCode = kerr.ProducerFenced.Code
+	}
 	s.outcome = fmt.Sprint("EndTxn ", r.ErrorCode)
 	return fmt.Sprint("v", req.Version, " commit ", req.Commit, " got ", s.names[r.ProducerID], " ", r.ProducerEpoch)
 }
@@ -201,6 +206,9 @@ func (s *txnSide) produce(id string, pid int64, epoch int16) string {
 		Topics: []kmsg.ProduceRequestTopic{{Topic: ledger, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: index,
 			Records: b.Build()}}}}}
 	r := must[*kmsg.ProduceResponse](s.t, s.peer, req).Topics[0].Partitions[0]
+	if r.ErrorCode == kerr.NotEnoughReplicas.Code && sequence > 0 { // see producer.FirstBatches
+		r = must[*kmsg.ProduceResponse](s.t, s.peer, req).Topics[0].Partitions[0]
+	}
 	if r.ErrorCode == 0 {
 		s.next[key] = sequence + 1
 	}
@@ -257,22 +265,27 @@ func (s *txnSide) markers() (lines []string) {
 	return lines
 }
 
-// log renders what a read_committed fetch returns, without timestamps.
+// log renders what a read_committed fetch returns, without timestamps and without the barriers of package txn.
 func (s *txnSide) log(topic string, partitions int32) (lines []string) {
 	for i := range partitions {
 		p := must[*kmsg.FetchResponse](s.t, s.peer, &kmsg.FetchRequest{Version: 6, ReplicaID: -1, MaxBytes: 1 << 24, IsolationLevel: 1,
 			Topics: []kmsg.FetchRequestTopic{{Topic: topic,
 				Partitions: []kmsg.FetchRequestTopicPartition{{Partition: i, PartitionMaxBytes: 1 << 24}}}}}).Topics[0].Partitions[0]
+		var barriers int64
 		for b, rest, err := record.Next(p.RecordBatches); err == nil; b, rest, err = record.Next(rest) {
 			for r := range b.Records(0) {
-				lines = append(lines, fmt.Sprintln(topic, i, r.Offset, b.Attributes(), s.names[int64(b.ProducerID())], b.ProducerEpoch(),
-					b.BaseSequence(), s.render(topic, coreio.Record{Key: r.Key, Value: r.Value})))
+				if topic != ledger && string(r.Key) == "\x00\x00\x00\x00" && r.Value == nil {
+					barriers++
+					continue
+				}
+				lines = append(lines, fmt.Sprintln(topic, i, int64(r.Offset)-barriers, b.Attributes(), s.names[int64(b.ProducerID())],
+					b.ProducerEpoch(), b.BaseSequence(), s.render(topic, coreio.Record{Key: r.Key, Value: r.Value})))
 			}
 		}
 		for _, a := range p.AbortedTransactions {
 			lines = append(lines, fmt.Sprint("aborted ", s.names[a.ProducerID], " from ", a.FirstOffset))
 		}
-		lines = append(lines, fmt.Sprint("end ", p.ErrorCode, p.HighWatermark, p.LastStableOffset))
+		lines = append(lines, fmt.Sprint("end ", p.ErrorCode, p.HighWatermark-barriers, p.LastStableOffset-barriers))
 	}
 	return lines
 }
