@@ -56,6 +56,7 @@ var errorCodes = []struct {
 	{partition.ErrSourceProducer, kerr.UnknownProducerID},   // before the sequence error that it wraps
 	{partition.ErrTooManyProducers, kerr.NotEnoughReplicas}, // which every client retries
 
+	{producer.ErrMayOvertake, kerr.NotEnoughReplicas}, // librdkafka can treat a sequence error as fatal
 	{producer.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{producer.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
 	{producer.ErrInvalidTxnState, kerr.InvalidTxnState},

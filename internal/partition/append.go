@@ -293,6 +293,9 @@ func (p *Partition) admitAppend(b record.Batch, a Append) (producer.Verdict, sta
 	if errors.Is(err, producer.ErrOutOfOrderSequence) && p.cameFromSourceLocked(b) {
 		err = fmt.Errorf("%w: %w", ErrSourceProducer, err)
 	}
+	if err == nil && a.Origin == producer.Client {
+		err = p.mu.firstBatches.Admit(p.mu.producers, b, p.mu.leo)
+	}
 	return v, at, err
 }
 
