@@ -51,6 +51,35 @@ func TestDisablingTieringNeedsCurrentMetadata(t *testing.T) {
 	})
 }
 
+// The topic's configs are the same before and after, so the purge state is the only trace.
+func TestReplicaThatMissedAForcedDisabling(t *testing.T) {
+	inBubble(t, 1, withTiering, func(t *testing.T, n *node) {
+		n.apply(t, true, append(cluster(), topic("a"), topicSet("a", "remote.storage.enable", "true"),
+			topicSet("a", "local.retention.bytes", "1"), part("a", 0, 1, 1))...)
+		p := n.at(t, "a", 0)
+		n.produce(t, p.TP(), 2)
+		if err := p.Log().Roll(); err != nil {
+			t.Fatal(err)
+		}
+		n.produce(t, p.TP(), 2)
+		before := p.Tier()
+		p.SetRemoteEnd(before, 2)
+		pass(6 * time.Minute)
+
+		n.apply(t, false, &metadata.ConfigRecord{Type: metadata.BrokerResource, Name: metadata.PurgeStateKey(p.TopicID()),
+			Value: new(metadata.PurgeState{Cutoff: 7, Incomplete: []model.BrokerID{self}}.String())})
+		p.SetRemoteEnd(before, 2)
+		if v := p.Tier(); v.PurgeCutoff != 7 || v.RemoteEnd != model.NoOffset || v.LocalStart != 2 {
+			t.Errorf("in the ISR: %+v", v)
+		}
+		n.apply(t, false, &metadata.PartitionChangeRecord{TopicID: p.TopicID(), Leader: new(model.BrokerID(2)),
+			Replicas: []model.BrokerID{self, 2}, ISR: []model.BrokerID{2}})
+		if pass(time.Minute); p.LogStart() != 0 || p.LogEnd() != 0 {
+			t.Errorf("outside the ISR, the replica keeps [%d, %d) instead of fetching its remote range", p.LocalStart(), p.LogEnd())
+		}
+	})
+}
+
 func TestTierSettingsAreResolved(t *testing.T) {
 	inBubble(t, 1, withTiering, func(t *testing.T, n *node) {
 		n.apply(t, true, append(cluster(), topic("a"), topicSet("a", "remote.storage.enable", "true"),

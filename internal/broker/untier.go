@@ -13,7 +13,7 @@ import (
 //     its log start offset to its local start, unless a copy back was requested.
 //  2. Every replica copies the rest of its remote range from the store, and its broker reports that (package remotelog).
 //  3. Once every replica has, the controller removes the mark and the leaders delete the objects. After an override, a replica
-//     outside the ISR is rebuilt from its leader.
+//     outside the ISR is rebuilt from its leader, even if the topic is tiered again by then.
 
 // beginDisabling is phase 1. Only the replica that led at the request gives up records, because those are the offsets
 // that the operator was shown. If it misses the request, the partition keeps them all. The caller holds apply.
@@ -37,11 +37,11 @@ func (b *Broker) beginDisabling(prev, img *metadata.Image) {
 	}
 }
 
-// lacksUntieredRange reports whether a replica that cannot be elected has a remote range although its topic is not tiered.
+// lacksUntieredRange reports whether a replica that cannot be elected has a remote range that a purge may delete.
 func (b *Broker) lacksUntieredRange(h *hosted, mp *metadata.Partition, img *metadata.Image) bool {
 	electable := mp.IsElectable(b.cfg.Self)
 	_, removed := h.P.Log().RemovedWhileClosed() // such segments only look like a remote range; see recovery.LostStart
-	return !electable && removed == 0 && h.P.Log().HasRemoteRange() && !img.IsTiered(h.P.TP().Topic)
+	return !electable && removed == 0 && h.P.Log().HasRemoteRange() && img.AbandonsRemoteRange(h.P.TP().Topic, b.cfg.Self)
 }
 
 func awaitsRebuild(c change) bool { return c.h != nil && c.h.untiered }

@@ -138,7 +138,7 @@ func (l *Log) Config() Config { return *l.config.Load() }
 // UpdateConfig changes the configuration of later operations.
 func (l *Log) UpdateConfig(c Config) {
 	c = c.withDefaults()
-	if old := l.config.Swap(&c); old == nil || old.Tier.Enabled != c.Tier.Enabled {
+	if old := l.config.Swap(&c); old == nil || old.Tier.Enabled != c.Tier.Enabled || old.Tier.PurgeCutoff != c.Tier.PurgeCutoff {
 		l.lowerRemoteEnd(model.NoOffset)
 	}
 }

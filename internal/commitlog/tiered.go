@@ -21,8 +21,9 @@ type TierConfig struct {
 	// Possible makes Open keep a remote range even if Enabled is false, because the metadata at
 	// startup may predate the config. The caller ends that with DropRemoteRange.
 	Possible     bool
-	CopyDisabled bool // remote.log.copy.disable
-	Disabling    bool // the objects are about to be deleted, so they replace no local segment
+	CopyDisabled bool  // remote.log.copy.disable
+	Disabling    bool  // the objects are about to be deleted, so they replace no local segment
+	PurgeCutoff  int64 // a tier.Cutoff; a change withdraws the remote end
 
 	LocalRetention      time.Duration // local.retention.ms; negative is unlimited
 	LocalRetentionBytes int64         // local.retention.bytes; negative is unlimited

@@ -260,6 +260,7 @@ func (c *Core) decideDeleteTopics(t *step, r *DeleteTopics) *DeleteTopicsRespons
 			if out.Result = take(r.Allowance, len(topic.Partitions)); !out.Failed() {
 				t.emit(&metadata.RemoveTopicRecord{TopicID: topic.ID})
 				t.forgetRacks(topic.ID)
+				t.setPurgeState(topic.ID, metadata.PurgeState{})
 			}
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -26,7 +26,9 @@ func (c *Core) decideTierReport(t *step, r *TierReport) *Result {
 			return new(fail(InvalidConfig, "Topic %s is tiered again.", r.Purging))
 		}
 		t.emit(&metadata.NoOpRecord{}) // the response waits for its commit, which a deposed controller cannot achieve
+		raiseCutoff(t, r.Purging, r.Cutoff)
 	}
+	markRejoined(t, r.Rejoined, r.Broker)
 	if !r.StoreID.IsZero() && r.PreviousStoreID == t.img.StoreID() {
 		t.emit(configRecord(metadata.Resource{Type: metadata.BrokerResource}, metadata.StoreIDConfig, new(r.StoreID.String())))
 	}
@@ -155,5 +157,6 @@ func overrideDisabling(t *step, r metadata.Resource, now map[string]string) {
 	}
 	if d, disabling := t.img.TierDisabling(r.Name); disabling {
 		fenceIncompleteReplicas(t, t.img.Topics.ByName[r.Name], d)
+		markIncomplete(t, t.img.Topics.ByName[r.Name], d)
 	}
 }

@@ -134,6 +134,31 @@ func TestDisablingWaitsForEveryReplica(t *testing.T) {
 	if now := s.img.Topics.ByName["t"].Partitions[0]; s.img.IsTiered("t") || len(now.ELR) > 0 || now.LeaderEpoch != epoch+1 {
 		t.Fatalf("after an override, tiered: %v, and the partition is %+v", s.img.IsTiered("t"), now)
 	}
+
+	set("tiered")
+	for _, id := range allThree {
+		s.decide(&TierReport{id, s.epoch(id), tier.Report{Rejoined: "t"}})
+		if got := s.img.AbandonsRemoteRange("t", id); got != (id != leader) {
+			t.Errorf("broker %d must rebuild: %v; only broker %d is in sync", id, got, leader)
+		}
+	}
+}
+
+func TestPurgeCutoffOnlyRisesAndEndsWithItsTopic(t *testing.T) {
+	s := started(t, nil, 1, 2, 3)
+	s.createTopics(t, NewTopic{Name: "t", Partitions: 1, ReplicationFactor: 3})
+	id := s.img.Topics.ByName["t"].ID
+	const future = 1 << 50
+	for _, cutoff := range []tier.Cutoff{future, 5, 0} {
+		s.decide(&TierReport{1, s.epoch(1), tier.Report{Purging: "t", Cutoff: cutoff}})
+		if got := s.img.PurgeState(id).Cutoff; got != future {
+			t.Errorf("the cutoff is %d after a report of %d", got, cutoff)
+		}
+	}
+	s.decide(&DeleteTopics{Topics: []TopicRef{{ID: id}}})
+	if has(s.img.ClusterConfigs(), metadata.PurgeStateKey(id)) {
+		t.Error("the state outlasts its topic")
+	}
 }
 
 func TestFirstProposedStoreIDStays(t *testing.T) {

@@ -90,6 +90,7 @@ var stateConfigs = []StateConfig{
 	{Resource: onTopic, Name: mirror.PartitionConfigPrefix, Hint: mirrorHint}, // a failover would fill the journal
 
 	{Resource: onBrokers, Name: metadata.StoreIDConfig, Journaled: true, Legacy: Ignore},
+	{Resource: onBrokers, Name: metadata.PurgeStatePrefix, Legacy: Ignore, ReconfiguresLogs: true},
 	{Resource: onTopic, Name: metadata.TierDisablingConfig, ClientWrites: true, Journaled: true, Legacy: Ignore},
 	{Resource: onTopic, Name: metadata.RecoveryConfig, Journaled: true,
 		Hint: "To finish the topic's recovery from tiered storage, run tidemark tiered recover again."},

@@ -112,7 +112,8 @@ type TierView struct {
 
 	LogStart, LocalStart, LastStable, HighWatermark, LogEnd model.Offset
 
-	RemoteEnd model.Offset // as last set; NoOffset if unknown
+	RemoteEnd   model.Offset // as last set; NoOffset if unknown
+	PurgeCutoff int64        // a tier.Cutoff
 	// ISRLogStart is the lowest log start offset in a leader's ISR; NoOffset until every member has fetched.
 	ISRLogStart model.Offset
 	Epochs      []commitlog.EpochEntry // from LogStart; immutable

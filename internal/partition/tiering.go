@@ -26,6 +26,7 @@ type tiering struct {
 type tierMark struct {
 	settings                               TierSettings
 	logStart, stableBase, activeBase, isrs model.Offset
+	purgeCutoff                            int64
 }
 
 // watchTier starts to notify the remote log manager, if the settings call for it.
@@ -39,7 +40,8 @@ func (p *Partition) watchTier(s TierSettings) {
 func (p *Partition) notifyRemote(t *tiering, always bool) {
 	t.mu.Lock()
 	p.mu.Lock()
-	now := tierMark{p.settings.Load().Tier, p.log.LogStart(), p.log.StableBase(p.LastStable()), p.log.StableBase(p.mu.leo), t.isrLogStart}
+	now := tierMark{p.settings.Load().Tier, p.log.LogStart(), p.log.StableBase(p.LastStable()), p.log.StableBase(p.mu.leo), t.isrLogStart,
+		p.log.Config().Tier.PurgeCutoff}
 	p.mu.Unlock()
 	changed := t.notified != now
 	t.notified = now
@@ -66,6 +68,8 @@ func (p *Partition) Tier() TierView {
 	defer p.mu.Unlock()
 	v := TierView{Keep: p.log.Config().Keep,
 		lineage: p.log.Lineage(), Epoch: p.mu.role.leaderEpoch(), Settings: p.settings.Load().Tier, ISRLogStart: model.NoOffset}
+	v.PurgeCutoff = p.log.Config().Tier.PurgeCutoff // after the lineage, which changes with it
+
 	v.Epochs = p.log.Epochs() // before the log start offset, which only rises
 	v.LogStart, v.LocalStart, v.RemoteEnd = p.log.LogStart(), p.log.Start(), p.log.RemoteEnd()
 	v.LastStable, v.HighWatermark, v.LogEnd = p.LastStable(), p.HighWatermark(), min(p.mu.leo, p.log.End())

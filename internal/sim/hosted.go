@@ -128,7 +128,7 @@ func (b *broker) open(tp model.TopicPartition, id model.TopicID) *hosted {
 	var manager partition.RemoteLog
 	if b.w.cfg.Tiered {
 		o.Tier = commitlog.TierConfig{Enabled: !b.untiered, Possible: true, LocalRetention: -1, LocalRetentionBytes: -1}
-		o.Tier.Disabling = b.disabling()
+		o.Tier.Disabling, o.Tier.PurgeCutoff = b.disabling(), b.img.PurgeState(id).Cutoff
 		remote = newRemoteLog(b, part{tp, id})
 		manager = remote
 	}

@@ -70,8 +70,8 @@ type object struct {
 type tierCounts struct {
 	uploads, abandoned, offloaded, expired, reads, bootstraps, skips int
 	remoteTxns, bySize, byTime, disabled, swept, drained             int
-	searches, enabled, adopted, foreign, outages                     int
-	strays, copiedBack, rebuilt                                      int
+	searches, adopted, foreign, outages                              int
+	strays, copiedBack, rebuilt, latePurges                          int
 }
 
 func (s *remoteStore) of(p part) *remotePartition {
@@ -107,7 +107,7 @@ func (b *broker) request(kind string, effect func(), done func(error)) {
 func lineageOf(x *tier.Index, v partition.TierView) tier.Lineage { return x.Lineage(logOf(v)) }
 
 func logOf(v partition.TierView) tier.Log {
-	l := tier.Log{Start: v.LogStart, LocalStart: v.LocalStart, End: v.LogEnd}
+	l := tier.Log{Start: v.LogStart, LocalStart: v.LocalStart, End: v.LogEnd, Cutoff: tier.Cutoff(v.PurgeCutoff)}
 	for _, e := range v.Epochs {
 		l.Epochs = append(l.Epochs, tier.Epoch(e))
 	}
@@ -127,17 +127,13 @@ type remoteLog struct {
 	checking  bool
 	uploading model.UUID
 	deleting  bool
-	purge     tier.PurgeWatch
 	restore   restoration
 	// unreadable is the replica's, except while checking.
 	unreadable tier.Unreadable
 }
 
-// purgeSettles exceeds the delay of a late write plus that with which brokers learn of an enabling.
-const purgeSettles = 8 * second
-
 func newRemoteLog(b *broker, of part) *remoteLog {
-	return &remoteLog{b: b, of: of, purge: tier.PurgeWatch{Settles: dur(purgeSettles)}, restore: restoration{lost: b.w.store.lost}}
+	return &remoteLog{b: b, of: of, restore: restoration{lost: b.w.store.lost}}
 }
 
 func (r *remoteLog) Changed(*partition.Partition) { r.changed = true }
@@ -230,13 +226,13 @@ func (r *remoteLog) aborted(lineage tier.Lineage, q partition.RemoteRead, next m
 	return found, nil
 }
 
-func (r *remoteLog) State(_ context.Context, _ *partition.Partition, e model.LeaderEpoch, off model.Offset) (
+func (r *remoteLog) State(_ context.Context, p *partition.Partition, e model.LeaderEpoch, off model.Offset) (
 	partition.RemoteState, error) {
 	x, err := r.visible()
 	if err != nil {
 		return partition.RemoteState{}, err
 	}
-	s, ok := x.Lookup(e, off, r.unreadable)
+	s, ok := x.Lookup(e, off, r.unreadable, tier.Cutoff(p.Tier().PurgeCutoff))
 	if !ok {
 		return partition.RemoteState{}, partition.ErrRemoteNotReady
 	}

@@ -84,8 +84,8 @@ func (c *checker) unequal(tp part, p *metadata.Partition) string {
 		if h.p.LastStable() != l.hw {
 			return fmt.Sprintf("%s: broker %d has an open transaction at %d", tp, id, h.p.LastStable())
 		}
-		if c.w.phased() && !h.b.untiered {
-			return fmt.Sprintf("%s: broker %d is still tiered: %v", tp, id, h.b.img.TopicConfig(topic))
+		if c.w.phased() && h.b.phasePending() {
+			return fmt.Sprintf("%s: broker %d has a phase of tiering ahead: %v", tp, id, h.b.img.TopicConfig(topic))
 		}
 		if why := h.unrepairedGap(len(p.Replicas)); why != "" {
 			return why

@@ -4,14 +4,11 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"tidemark/internal/model"
-	"tidemark/internal/partition"
 	"tidemark/internal/tier"
 )
 
 // storeScript is what happens once to the tiered storage of a world. A zero time means never.
 type storeScript struct {
-	EnableAt               int64 // the earliest time at which tiering is enabled again
 	LoseAt                 int64 // the metadata topic loses its newest records, or all
 	ForeignFrom, ForeignTo int64 // the marker names another cluster
 	// Down means that neither the store nor the metadata topic responds until everything else has come to rest.
@@ -20,20 +17,16 @@ type storeScript struct {
 
 // storeState is the progress of a storeScript.
 type storeState struct {
-	enabledAt int64
-	lost, up  bool
-	ignored   bool          // unrest leaves out the uploads
-	mayWait   bool          // the running code may block on the store
-	ownedAt   map[int]int64 // when each broker last found this cluster in the marker
+	lost, up bool
+	ignored  bool          // unrest leaves out the uploads
+	mayWait  bool          // the running code may block on the store
+	ownedAt  map[int]int64 // when each broker last found this cluster in the marker
 }
 
 func (s *Swarm) addStoreScript(r *rand.Rand) {
 	at := s.Heal/4 + r.Int64N(s.Heal/2)
 	switch n := r.IntN(10); {
 	case s.DisableAt > 0:
-		if n < 7 {
-			s.Store.EnableAt = s.DisableAt + r.Int64N(4*second)
-		}
 	case n < 3:
 		s.Store.LoseAt = at
 	case n < 5:
@@ -48,9 +41,6 @@ func (w *World) runStoreScript() {
 	switch {
 	case script.LoseAt > 0 && w.now >= script.LoseAt && w.now < w.cfg.Heal && !s.lost:
 		w.loseMetadata()
-	case script.EnableAt > 0 && w.now >= script.EnableAt && w.now < w.cfg.Heal && s.enabledAt == 0 && w.allUntiered():
-		w.logf(nil, "tiering is enabled again")
-		s.enabledAt = w.now
 	case w.storeIsDown() && w.now > w.cfg.Heal:
 		// NothingWaitsForTheStore: if anything but an upload depends on the store, the world never comes to rest.
 		if s.up = w.check.unrestBesidesUploads() == ""; s.up {
@@ -67,46 +57,6 @@ func (w *World) storeIsDown() bool { return w.cfg.Store.Down && !w.store.up }
 func (w *World) allowWait() (end func()) {
 	w.store.mayWait = true
 	return func() { w.store.mayWait = false }
-}
-
-func (w *World) allUntiered() bool {
-	for _, b := range w.brokers {
-		if !b.up || !b.published || !b.untiered || b.disk.failed != nil {
-			return false
-		}
-		for _, h := range b.hosted {
-			if h.p.Settings().Tier.Enabled || h.p.Log().HasRemoteRange() {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// applyEnabling follows remote.storage.enable=true after a disabling. A running broker learns of it within two seconds.
-func (b *broker) applyEnabling(h *hosted) {
-	w := b.w
-	if at := w.store.enabledAt; at == 0 || b.untiered && w.now < at+2*second && !w.chance(30) {
-		return
-	}
-	if b.untiered = false; h.p.Settings().Tier.Enabled {
-		return
-	}
-	cfg := h.p.Log().Config()
-	cfg.Tier.Enabled = true
-	h.p.Log().UpdateConfig(cfg)
-	h.p.UpdateSettings(b.settings())
-	w.store.counts.enabled++
-	b.perform(h)
-}
-
-func (r *remoteLog) trustedEnd(end model.Offset, p *partition.Partition) model.Offset {
-	w, settings := r.b.w, p.Settings().Tier
-	deletes := settings.DeleteOnDisable || w.store.enabledAt > 0 // the enabling leaves that config set
-	end, wait := r.purge.RemoteEnd(tier.Replica{RemoteEnd: end, Segments: r.index.Len(), HasRemoteRange: p.Log().HasRemoteRange(),
-		Enabled: settings.Enabled, Disabling: settings.Disabling, DeleteOnDisable: deletes}, epoch0.Add(dur(w.now)))
-	r.changed = r.changed || wait > 0
-	return end
 }
 
 func (w *World) bucketIsForeign() bool {

@@ -23,14 +23,12 @@ func (b *broker) manageTiers() {
 		r := h.remote
 		if b.disk.failed == nil {
 			b.applyDisabling(h)
-			b.applyEnabling(h)
 			b.transact(h)
 		}
 		if !b.w.storeFails() {
 			r.catchUp()
 		}
 		if !r.loaded || b.disk.failed != nil {
-			r.trustedEnd(model.NoOffset, h.p)
 			continue
 		}
 		if r.changed {
@@ -55,13 +53,10 @@ func (r *remoteLog) catchUp() {
 
 // record writes a segment's state to the metadata topic. It succeeds once the writer has read it back into r, if any.
 func (b *broker) record(of part, r *remoteLog, s tier.Segment, state tier.State, done func(error)) {
-	s.State, s.EventTime = state, b.time().UnixMilli()
-	rec, remote := tier.Record{Update: state != tier.CopyStarted, Segment: s}, b.w.store.of(of)
-	b.request("remote metadata", func() {
-		remote.records = append(remote.records, rec)
-		remote.index.Apply(rec)
-		b.w.logf(&b.node, "remote segment %x [%d, %d) %v of %s: %v", s.ID[:2], s.Start, s.End, s.Epochs, of, state)
-	}, func(err error) {
+	if s.State = state; state != tier.CopyStarted {
+		s.EventTime = b.time().UnixMilli()
+	}
+	b.request("remote metadata", func() { b.w.commitRemote(&b.node, of, s) }, func(err error) {
 		if err == nil && r != nil {
 			r.catchUp()
 		}
@@ -69,11 +64,19 @@ func (b *broker) record(of part, r *remoteLog, s tier.Segment, state tier.State,
 	})
 }
 
+// commitRemote appends a segment's state to the metadata topic.
+func (w *World) commitRemote(by *node, of part, s tier.Segment) {
+	rec, remote := tier.Record{Update: s.State != tier.CopyStarted, Segment: s}, w.store.of(of)
+	remote.records = append(remote.records, rec)
+	remote.index.Apply(rec)
+	w.logf(by, "remote segment %x [%d, %d) %v of %s: %v", s.ID[:2], s.Start, s.End, s.Epochs, of, s.State)
+}
+
 // upload reports the remote end, and a leader begins its next upload.
 func (b *broker) upload(h *hosted) {
 	r, v, store := h.remote, h.p.Tier(), &b.w.store
 	end := lineageOf(&r.index, v).RemoteEnd()
-	if h.p.SetRemoteEnd(v, r.trustedEnd(end, h.p)); !v.Leads || !v.Settings.Enabled || !r.uploading.IsZero() {
+	if h.p.SetRemoteEnd(v, end); !v.Leads || !v.Settings.Enabled || !r.uploading.IsZero() {
 		return
 	}
 	if v.Settings.Disabling || !b.ownsBucket(tier.MarkerAgeForUpload) {
@@ -92,7 +95,7 @@ func (b *broker) upload(h *hosted) {
 		return
 	}
 	s := tier.Segment{Start: c.Base, End: c.End, MaxTimestamp: c.MaxTimestamp, Size: int32(c.Size),
-		Epochs: lineageOf(&r.index, v).EpochsOf(c.Base, c.End)}
+		Epochs: lineageOf(&r.index, v).EpochsOf(c.Base, c.End), EventTime: tier.Cutoff(v.PurgeCutoff).Stamp(b.time().UnixMilli())}
 	store.lastID++
 	binary.BigEndian.PutUint16(s.ID[:], uint16(store.lastID))
 	r.uploading = s.ID
@@ -145,7 +148,8 @@ func (b *broker) expire(h *hosted) {
 	if b.restoreFromManifests(h, hole) {
 		return
 	}
-	if l.Purge && !w.tieringDisabled() { // the controller rejects tier.Report.Purging
+	if l.Purge && w.phased() && len(plan.Begin) > 0 && len(plan.Finish) == 0 {
+		b.beginPurge(h, plan.Begin)
 		return
 	}
 	if len(plan.Begin) > 0 && !l.Purge {
@@ -231,7 +235,7 @@ func (c *checker) remoteRange(h *hosted, invariant string) {
 // readable skips the remote records that were deleted on purpose, of which a replica may not know yet.
 func (c *checker) readable(h *hosted, from model.Offset) model.Offset {
 	if h.p.Log().IsRemote(from) {
-		if c.w.tieringDisabled() || c.deletedIDs[h.topic] {
+		if c.w.tieringDisabled() || h.awaitsRebuild() || c.deletedIDs[h.topic] {
 			return h.p.LocalStart()
 		}
 		return max(from, min(c.ledger(h.part).start, h.p.LocalStart()))

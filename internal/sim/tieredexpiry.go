@@ -127,7 +127,7 @@ func (w *World) tieringDisabled() bool {
 	if w.phased() {
 		return isUntiered(w.quorum.image())
 	}
-	return w.cfg.DisableAt > 0 && w.now >= w.cfg.DisableAt && w.store.enabledAt == 0
+	return w.cfg.DisableAt > 0 && w.now >= w.cfg.DisableAt
 }
 
 // objectsAreDeleted is NoObjectLeaks. At rest, the metadata lists every object, and the plans after the

@@ -27,10 +27,14 @@ type phaseScript struct {
 	Stray     int // the broker with another location; 0 for none
 	Absent    int // the broker that is killed before the request
 	killed    int // Absent, once that has happened
+	// EnableAfter is how long tiering stays disabled; 0 for ever. Brokers can miss that time.
+	EnableAfter int64
+	untieredAt  int64
 }
 
 func (s *Swarm) addPhases(r *rand.Rand) {
-	s.Phases = phaseScript{s.Heal/4 + r.Int64N(s.Heal/2), r.IntN(2) == 0, r.IntN(2) * (1 + r.IntN(s.Brokers)), r.IntN(s.Brokers + 1), 0}
+	s.Phases = phaseScript{DisableAt: s.Heal/4 + r.Int64N(s.Heal/2), CopyBack: r.IntN(2) == 0, Stray: r.IntN(2) * (1 + r.IntN(s.Brokers)),
+		Absent: r.IntN(s.Brokers + 1), EnableAfter: r.Int64N(3) * r.Int64N(second)}
 	s.DisableAt, s.Store = 0, storeScript{}
 	s.Faults = slices.DeleteFunc(s.Faults, func(f string) bool { return f == "churn" })
 	if !s.Phases.CopyBack { // see addTiering
@@ -59,10 +63,11 @@ func (b *broker) runPhases() {
 	if !w.phased() || !b.published || len(b.hosted) == 0 || b.disk.failed != nil {
 		return
 	}
+	b.runEnabling()
 	d, disabling := b.img.TierDisabling(topic)
 	if !disabling {
 		switch script := &w.cfg.Phases; {
-		case !b.untiered && w.now >= script.DisableAt:
+		case script.untieredAt == 0 && w.now >= script.DisableAt:
 			w.requestDisabling()
 		case w.nemesis.hold: // invariant 4
 		case b.id == script.Absent && w.now < script.DisableAt && w.now >= script.DisableAt-w.cfg.Session-second:
@@ -186,9 +191,10 @@ func (b *broker) resolvePhase() {
 	}
 	b.untiered = isUntiered(b.img)
 	for _, h := range b.hosted {
-		if s := b.settings(); s.Tier != h.p.Settings().Tier {
+		cutoff := b.img.PurgeState(h.topic).Cutoff
+		if s := b.settings(); s.Tier != h.p.Settings().Tier || cutoff != h.p.Tier().PurgeCutoff {
 			cfg := h.p.Log().Config()
-			cfg.Tier.Enabled, cfg.Tier.Disabling = s.Tier.Enabled, s.Tier.Disabling
+			cfg.Tier.Enabled, cfg.Tier.Disabling, cfg.Tier.PurgeCutoff = s.Tier.Enabled, s.Tier.Disabling, cutoff
 			h.p.Log().UpdateConfig(cfg)
 			h.p.UpdateSettings(s)
 		}
@@ -196,7 +202,8 @@ func (b *broker) resolvePhase() {
 }
 
 func (h *hosted) lacksUntieredRange(m *metadata.Partition) bool {
-	return h.b.w.phased() && h.b.untiered && h.p.Log().HasRemoteRange() && !m.IsElectable(model.BrokerID(h.b.id))
+	self := model.BrokerID(h.b.id)
+	return h.b.w.phased() && h.b.img.AbandonsRemoteRange(topic, self) && h.p.Log().HasRemoteRange() && !m.IsElectable(self)
 }
 
 // applyPhase follows the roles of an image, like phases 1 and 3 in package broker.

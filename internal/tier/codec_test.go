@@ -82,6 +82,6 @@ func FuzzDecode(f *testing.F) {
 		var x Index
 		x.Apply(r)
 		x.Apply(Updated(r.Partition, r.Segment, CopyFinished, 0, 0))
-		x.Expire(Leader{Log: Log{[]Epoch{{4, 17}}, 10, 20, 30}, HighWatermark: 30})
+		x.Expire(Leader{Log: Log{[]Epoch{{4, 17}}, 10, 20, 30, 0}, HighWatermark: 30})
 	})
 }

@@ -14,6 +14,7 @@
 //  5. The log start offset never decreases, never passes the high watermark, and crosses a hole only with evidence that
 //     it had crossed it before.
 //  6. Each offset counts once towards retention.bytes, however many segments and tiers hold it.
+//  7. A purge deletes only segments up to the topic's Cutoff, and no such segment replaces another copy of its records.
 //
 // # Record format
 //

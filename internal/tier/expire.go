@@ -73,7 +73,7 @@ func (x *Index) Expire(l Leader) Plan {
 			return plan.expired(s, l)
 		}
 		// The attempt's CopyFinished can still be on its way, and a replica that reads it deletes its local copy.
-		return s.State == CopyStarted && plan.duplicates(s, lineage.Avoiding(l.Unreadable), max(s.Start, floor))
+		return s.State == CopyStarted && plan.duplicates(s, lineage.spared().Avoiding(l.Unreadable), max(s.Start, floor))
 	})
 	return plan
 }

@@ -15,7 +15,7 @@ type Extent struct {
 
 // Extent returns the uploaded offsets that a leader's plan does not delete.
 func (x *Index) Extent(l Leader) Extent {
-	lineage := x.Lineage(l.Log)
+	lineage := x.Lineage(l.Log).spared()
 	end := lineage.Covered(l.Start, l.End)
 	if l.Purge || end <= l.Start {
 		return Extent{}

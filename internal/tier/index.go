@@ -61,7 +61,10 @@ func (x *Index) Apply(r Record) bool {
 		return false
 	}
 	s := &x.segments[i]
-	s.State, s.EventTime, s.Custom = r.Segment.State, r.Segment.EventTime, cmp.Or(r.Segment.Custom, s.Custom)
+	s.State, s.Custom = r.Segment.State, cmp.Or(r.Segment.Custom, s.Custom)
+	if s.State >= DeleteStarted { // an upload that finishes late must not pass a Cutoff
+		s.EventTime = r.Segment.EventTime
+	}
 	s.WasFinished = s.WasFinished || s.State == CopyFinished
 	if s.WasFinished && s.State == DeleteStarted {
 		x.deleted = max(x.deleted, s.End)
@@ -120,8 +123,11 @@ func (x *Index) holding(off model.Offset) iter.Seq[*Segment] {
 
 // Lookup returns a finished segment in which off has the given leader epoch. Of several readable ones it takes the one that
 // ends first: a follower that restarts at a segment's end then stays closest to the offset that its leader named.
-func (x *Index) Lookup(epoch model.LeaderEpoch, off model.Offset, avoid Unreadable) (found Segment, ok bool) {
+func (x *Index) Lookup(epoch model.LeaderEpoch, off model.Offset, avoid Unreadable, cutoff Cutoff) (found Segment, ok bool) {
 	for s := range x.holding(off) {
+		if s.End > off+1 && !cutoff.Spares(s) { // the follower would skip offsets that may have no other remote copy
+			continue
+		}
 		if s.EpochAt(off) == epoch && (!ok || cmp.Or(avoid.compare(s.ID, found.ID), cmp.Compare(s.End, found.End)) < 0) {
 			found, ok = *s, true
 		}

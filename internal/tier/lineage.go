@@ -13,6 +13,7 @@ import (
 type Log struct {
 	Epochs                 []Epoch // the leader epoch cache, ascending
 	Start, LocalStart, End model.Offset
+	Cutoff                 Cutoff
 }
 
 // Lineage is the remote part of one replica's log: the segments of an Index whose history agrees with the log's.
@@ -176,6 +177,7 @@ func (l Lineage) Covered(from, to model.Offset) model.Offset {
 // RemoteEnd returns the offset up to which the local log has been uploaded, or 0 if the remote part does not reach it.
 // It is the end of a segment that agrees with the log throughout, because a follower can restart only there.
 func (l Lineage) RemoteEnd() (end model.Offset) {
+	l = l.spared()
 	covered := l.Covered(l.log.LocalStart, l.log.End)
 	for i := l.x.after(covered-1) - 1; i >= 0 && max(end, l.log.LocalStart)-l.x.segments[i].Start <= l.x.span; i-- {
 		s := &l.x.segments[i]

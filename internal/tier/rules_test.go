@@ -49,7 +49,7 @@ func TestStateTransitions(t *testing.T) {
 			}
 			accepted := x.Apply(r)
 			got, listed := x.Segment(s.ID)
-			_, readable := x.Lookup(0, 5, nil)
+			_, readable := x.Lookup(0, 5, nil, 0)
 			if accepted != (want == to) || listed != (want != DeleteFinished) || listed && got.State != want ||
 				readable != (want == CopyFinished) || x.Len() > 1 {
 				t.Errorf("%v to %v: accepted %t, readable %t, %+v", from, to, accepted, readable, got)
@@ -67,25 +67,26 @@ func TestLineage(t *testing.T) {
 		log  Log
 		want string // the pieces from the log start, the remote end, and the hole
 	}{
-		"nothing uploaded": {nil, Log{one, 0, 0, 30}, "end 0"},
-		"both tiers":       {index(seg(1, 0, 10, done), seg(2, 10, 20, done)), Log{one, 0, 10, 30}, "1:0-10 2:10-20 end 20"},
-		"only remote":      {index(seg(1, 0, 10, done)), Log{one, 0, 10, 30}, "1:0-10 end 10"},
-		"an attempt":       {index(seg(1, 0, 10, done), seg(2, 10, 20, CopyStarted)), Log{one, 0, 0, 30}, "1:0-10 end 10"},
-		"overlap": {index(seg(1, 0, 10, done), seg(2, 5, 25, done), seg(3, 10, 20, done)), Log{one, 0, 0, 30},
+		"nothing uploaded": {nil, Log{one, 0, 0, 30, 0}, "end 0"},
+		"both tiers":       {index(seg(1, 0, 10, done), seg(2, 10, 20, done)), Log{one, 0, 10, 30, 0}, "1:0-10 2:10-20 end 20"},
+		"only remote":      {index(seg(1, 0, 10, done)), Log{one, 0, 10, 30, 0}, "1:0-10 end 10"},
+		"an attempt":       {index(seg(1, 0, 10, done), seg(2, 10, 20, CopyStarted)), Log{one, 0, 0, 30, 0}, "1:0-10 end 10"},
+		"overlap": {index(seg(1, 0, 10, done), seg(2, 5, 25, done), seg(3, 10, 20, done)), Log{one, 0, 0, 30, 0},
 			"1:0-10 2:10-25 end 25"},
-		"a hole in the local range stops local deletion": {index(seg(1, 0, 10, done), seg(2, 20, 30, done)), Log{one, 0, 0, 40},
+		"a hole in the local range stops local deletion": {index(seg(1, 0, 10, done), seg(2, 20, 30, done)), Log{one, 0, 0, 40, 0},
 			"1:0-10 end 10"},
-		"a remote hole": {index(seg(1, 0, 10, done), seg(2, 20, 30, done)), Log{one, 0, 25, 40}, "1:0-10 end 30 hole 10-20"},
+		"a remote hole": {index(seg(1, 0, 10, done), seg(2, 20, 30, done)), Log{one, 0, 25, 40, 0}, "1:0-10 end 30 hole 10-20"},
 		"KAFKA-15241, an unclean election below the remote end": {index(seg(1, 0, 20, done), seg(2, 20, 30, done)),
-			Log{unclean, 0, 0, 40}, "1:0-15 end 0"},
-		"a shorter segment agrees throughout": {index(seg(1, 0, 20, done), seg(2, 0, 10, done)), Log{unclean, 0, 0, 40}, "1:0-15 end 10"},
+			Log{unclean, 0, 0, 40, 0}, "1:0-15 end 0"},
+		"a shorter segment agrees throughout": {index(seg(1, 0, 20, done), seg(2, 0, 10, done)), Log{unclean, 0, 0, 40, 0},
+			"1:0-15 end 10"},
 		"the new lineage is uploaded": {index(seg(1, 0, 20, done), seg(2, 20, 30, done), seg(3, 10, 25, done, Epoch{0, 10}, Epoch{2, 15})),
-			Log{unclean, 0, 25, 40}, "1:0-15 3:15-25 end 25"},
-		"an epoch that the log never had": {index(seg(1, 0, 20, done, Epoch{0, 0}, Epoch{1, 12})), Log{unclean, 0, 0, 40}, "1:0-12 end 0"},
-		"a follower that is behind":       {index(seg(1, 0, 20, done)), Log{one, 0, 0, 12}, "1:0-12 end 0"},
-		"messages without an epoch":       {index(seg(1, 0, 10, done, Epoch{3, 0})), Log{[]Epoch{{3, 25}}, 0, 0, 30}, "1:0-10 end 10"},
+			Log{unclean, 0, 25, 40, 0}, "1:0-15 3:15-25 end 25"},
+		"an epoch that the log never had": {index(seg(1, 0, 20, done, Epoch{0, 0}, Epoch{1, 12})), Log{unclean, 0, 0, 40, 0}, "1:0-12 end 0"},
+		"a follower that is behind":       {index(seg(1, 0, 20, done)), Log{one, 0, 0, 12, 0}, "1:0-12 end 0"},
+		"messages without an epoch":       {index(seg(1, 0, 10, done, Epoch{3, 0})), Log{[]Epoch{{3, 25}}, 0, 0, 30, 0}, "1:0-10 end 10"},
 		"KAFKA-16452, a rebuilt epoch cache": {index(seg(1, 0, 10, done), seg(2, 10, 20, done, Epoch{0, 10}, Epoch{1, 15})),
-			Log{[]Epoch{{1, 20}}, 0, 20, 30}, "1:0-10 2:10-20 end 20"},
+			Log{[]Epoch{{1, 20}}, 0, 20, 30, 0}, "1:0-10 2:10-20 end 20"},
 	} {
 		l, got := c.x.Lineage(c.log), ""
 		for p := range l.Pieces(c.log.Start, c.log.End) {
@@ -99,7 +100,7 @@ func TestLineage(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
-	l := (*Index)(nil).Lineage(Log{[]Epoch{{1, 12}, {2, 15}, {3, 15}, {4, 20}}, 12, 10, 30})
+	l := (*Index)(nil).Lineage(Log{[]Epoch{{1, 12}, {2, 15}, {3, 15}, {4, 20}}, 12, 10, 30, 0})
 	if got := l.EpochsOf(10, 20); !reflect.DeepEqual(got, []Epoch{{1, 10}, {3, 15}}) {
 		t.Errorf("the epochs of a new segment: %v", got)
 	}
@@ -149,7 +150,7 @@ func TestExpire(t *testing.T) {
 		"disabled with deletion":          {three, func(l *Leader) { at(20, 20)(l); l.Purge = true }, "20 [1 2 3] []"},
 		"disabled, the ISR is behind":     {three, func(l *Leader) { at(20, 0)(l); l.Purge = true }, "20 [] []"},
 	} {
-		l := Leader{Log: Log{[]Epoch{{0, 0}}, 0, 20, 40}, Epoch: 2, HighWatermark: 40, Retention: -1, RetentionBytes: -1,
+		l := Leader{Log: Log{[]Epoch{{0, 0}}, 0, 20, 40, 0}, Epoch: 2, HighWatermark: 40, Retention: -1, RetentionBytes: -1,
 			Local: []LocalSegment{{20, 35, 150}, {35, 40, 50}}}
 		c.change(&l)
 		plan := index(c.segments...).Expire(l)
@@ -228,7 +229,7 @@ func TestMillionSegmentsTakeUnder200BytesEach(t *testing.T) {
 
 func TestReadersTakeTurnsAmongFailedCopies(t *testing.T) {
 	x := index(seg(1, 0, 20, CopyFinished), seg(2, 0, 10, CopyFinished), seg(3, 10, 15, CopyFinished))
-	log := Log{[]Epoch{{0, 0}}, 0, 20, 30}
+	log := Log{[]Epoch{{0, 0}}, 0, 20, 30, 0}
 	var u Unreadable
 	for _, step := range []struct {
 		failed byte
@@ -244,7 +245,7 @@ func TestReadersTakeTurnsAmongFailedCopies(t *testing.T) {
 		for p := range x.Lineage(log).Avoiding(u).Pieces(0, 20) {
 			got += fmt.Sprintf("%d:%d-%d ", p.Segment.ID[0], p.From, p.To)
 		}
-		s, _ := x.Lookup(0, 5, u)
+		s, _ := x.Lookup(0, 5, u, 0)
 		if got += fmt.Sprint("follower ", s.ID[0]); got != step.want {
 			t.Errorf("after segment %d: got %q, want %q", step.failed, got, step.want)
 		}

@@ -71,7 +71,7 @@ type Segment struct {
 	ID           model.UUID
 	Start, End   model.Offset
 	MaxTimestamp int64   // ms
-	EventTime    int64   // ms, of the latest record
+	EventTime    int64   // ms; in an Index, when the upload or the deletion started
 	Epochs       []Epoch // ascending, with their first offsets in this segment
 	Custom       string  // the storage plug-in's own metadata
 	Size         int32   // bytes of the log

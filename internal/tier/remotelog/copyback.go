@@ -177,14 +177,24 @@ func (m *Manager) reportIfLocal(t *metadata.Topic, d metadata.TierDisabling) err
 	return m.cfg.Report(ctx, tier.Report{Local: t.Name, Request: d.Request})
 }
 
-// reportPurgedTopics has metadata.TierPurge removed from the topics that have no remote segment left.
+// reportPurgedTopics has metadata.TierPurge removed from the topics that have no remote segment left, and this broker
+// from metadata.PurgeState.Incomplete of the topics that it has rejoined.
 func (m *Manager) reportPurgedTopics() (failed error) {
 	img := m.image.Load()
 	ctx, cancel := context.WithTimeout(m.ctx, writeTimeout)
 	defer cancel()
 	for r := range img.Configs {
 		t := img.Topics.ByName[r.Name]
-		if r.Type != metadata.TopicResource || t == nil || !img.PurgesTier(t.Name) {
+		if r.Type != metadata.TopicResource || t == nil {
+			continue
+		}
+		if img.PurgeState(t.ID).IsIncomplete(m.cfg.Self) {
+			m.kickAfter(&m.reportPurge, time.Second)
+			if t.IsElectable(m.cfg.Self) {
+				failed = cmp.Or(failed, m.cfg.Report(ctx, tier.Report{Rejoined: t.Name}))
+			}
+		}
+		if !img.PurgesTier(t.Name) {
 			continue
 		}
 		m.kickAfter(&m.reportPurge, time.Second)

@@ -36,3 +36,25 @@ func TestBrokerReportsATopicOnlyOnceItIsLocal(t *testing.T) {
 		w.wantStored(0, 10, 20)
 	})
 }
+
+func TestIncompleteBrokerReportsThatItHasRejoined(t *testing.T) {
+	story(t, func(w *world) {
+		both := []model.BrokerID{1, 2}
+		w.change(&metadata.PartitionRecord{TopicID: orders.TopicID, Leader: 2, Replicas: both, ISR: both[1:]})
+		w.change(&metadata.ConfigRecord{Type: metadata.TopicResource, Resource: orders.Topic, Name: "remote.storage.enable",
+			Value: new("true")})
+		s := newSite(w, 1)
+		s.join(1, "", newLog(false))
+		s.publish(&metadata.ConfigRecord{Type: metadata.BrokerResource, Name: metadata.PurgeStateKey(orders.TopicID),
+			Value: new(metadata.PurgeState{Incomplete: both[:1]}.String())})
+		w.pass(time.Minute)
+		w.want("the reports outside the ISR", len(s.reports), 0)
+		s.publish(&metadata.PartitionChangeRecord{TopicID: orders.TopicID, ISR: both})
+		w.pass(3 * time.Second)
+		if len(s.reports) == 0 {
+			t.Error("no report")
+			return
+		}
+		w.want("the report", <-s.reports, tier.Report{Rejoined: orders.Topic})
+	})
+}

@@ -168,7 +168,8 @@ func (r *replica) stateAt(ctx context.Context, epoch model.LeaderEpoch, off mode
 	var segment tier.Segment
 	var found bool
 	avoid := r.unreadable()
-	if !r.shard().view(r.id, func(x *tier.Index) { segment, found = x.Lookup(epoch, off, avoid) }) {
+	cutoff := tier.Cutoff(r.p.Tier().PurgeCutoff)
+	if !r.shard().view(r.id, func(x *tier.Index) { segment, found = x.Lookup(epoch, off, avoid, cutoff) }) {
 		return state, errLoading
 	} else if !found {
 		return state, errNoSegment(off)

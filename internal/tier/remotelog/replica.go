@@ -88,11 +88,10 @@ type replica struct {
 
 	track, upload, expire, confirm, copyBack task
 
-	purge    tier.PurgeWatch // owned by track
-	attempt  *attempt        // owned by upload
-	delayed  delayed         // owned by upload
-	searched search          // owned by expire
-	extent   storedExtent    // owned by expire
+	attempt  *attempt     // owned by upload
+	delayed  delayed      // owned by upload
+	searched search       // owned by expire
+	extent   storedExtent // owned by expire
 
 	mu struct { // guarded by Manager.mu
 		term                  *term // nil unless the replica leads
@@ -146,7 +145,7 @@ func (m *Manager) changed(id tier.Partition, p localLog) {
 }
 
 func (m *Manager) newReplica(id tier.Partition, p localLog) *replica {
-	r := &replica{m: m, id: id, p: p, purge: tier.PurgeWatch{Settles: purgeSettles}}
+	r := &replica{m: m, id: id, p: p}
 	r.track = task{run: r.trackChanges}
 	r.upload = task{run: r.asLeader(r.uploadSegments), action: "upload a segment", subject: id.String()}
 	r.expire = task{run: r.asLeader(r.expireSegments), action: "expire remote segments", subject: id.String()}
@@ -199,7 +198,8 @@ func (m *Manager) trackEach(changed map[tier.Partition]bool) {
 func (r *replica) shard() *shard { return r.m.topic.Load().shardOf(r.id) }
 
 func logOf(v partition.TierView) tier.Log {
-	l := tier.Log{Start: v.LogStart, LocalStart: v.LocalStart, End: v.LogEnd, Epochs: make([]tier.Epoch, len(v.Epochs))}
+	l := tier.Log{Start: v.LogStart, LocalStart: v.LocalStart, End: v.LogEnd, Epochs: make([]tier.Epoch, len(v.Epochs)),
+		Cutoff: tier.Cutoff(v.PurgeCutoff)}
 	for i, e := range v.Epochs {
 		l.Epochs[i] = tier.Epoch(e)
 	}
@@ -211,9 +211,6 @@ func (r *replica) lineage(v partition.TierView, f func(tier.Lineage)) (loaded bo
 	avoid := r.unreadable()
 	return r.shard().view(r.id, func(x *tier.Index) { f(x.Lineage(logOf(v)).Avoiding(avoid)) })
 }
-
-// purgeSettles is how long after tiering is enabled again the deletions of a purge can still reach the metadata topic.
-const purgeSettles = 3 * writeTimeout
 
 // trackChanges reports the remote end to the replica, and starts or stops the leader's tasks. It never waits for the store.
 func (r *replica) trackChanges() error {
@@ -256,16 +253,16 @@ func (r *replica) trackChanges() error {
 }
 
 func (r *replica) remoteEnd(v partition.TierView) model.Offset {
-	end, segments := model.NoOffset, 0
+	end := model.NoOffset
 	var hole Summary
 	var lost []tier.Piece
 	seen, pending := r.evidence(), false
 	r.shard().view(r.id, func(x *tier.Index) {
-		l := x.Lineage(logOf(v))
-		end, segments = seen.remoteEnd(l, v, r.m.owner.wrong.Load()), x.Len()
 		if !v.Settings.Enabled {
 			return
 		}
+		l := x.Lineage(logOf(v))
+		end = seen.remoteEnd(l, v, r.m.owner.wrong.Load())
 		pending, lost = len(seen.unconfirmed(l, v)) > 0, x.Lost(seen.missing, v.LogStart)
 		if !v.Leads {
 			hole.HoleFrom, hole.HoleTo, _ = l.Hole()
@@ -278,11 +275,6 @@ func (r *replica) remoteEnd(v partition.TierView) model.Offset {
 	}
 	if pending && !seen.tried && v.RemoteEnd == model.NoOffset { // after a restart, the end is unknown rather than low
 		end = model.NoOffset
-	}
-	end, wait := r.purge.RemoteEnd(tier.Replica{RemoteEnd: end, Segments: segments, HasRemoteRange: v.LocalStart > v.LogStart,
-		Enabled: v.Settings.Enabled, Disabling: v.Settings.Disabling, DeleteOnDisable: v.Settings.DeleteOnDisable}, time.Now())
-	if wait > 0 {
-		r.m.kickAfter(&r.track, min(wait, r.m.cfg.Interval))
 	}
 	return end
 }

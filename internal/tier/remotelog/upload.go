@@ -137,8 +137,8 @@ var errTruncated = classified{ClassLocalLog, errors.New("the segment was truncat
 
 func (r *replica) copySegment(t *term, c *commitlog.Closed, file segmentFile) error {
 	m, shard, v := r.m, r.shard(), r.p.Tier()
-	s := tier.Segment{ID: m.cfg.NewID(), Start: c.Base, End: c.End, MaxTimestamp: c.MaxTimestamp, EventTime: time.Now().UnixMilli(),
-		Size: int32(c.Size), Broker: m.cfg.Self, NoAborts: len(c.TxnIndex) == 0}
+	s := tier.Segment{ID: m.cfg.NewID(), Start: c.Base, End: c.End, MaxTimestamp: c.MaxTimestamp, Size: int32(c.Size),
+		EventTime: tier.Cutoff(v.PurgeCutoff).Stamp(time.Now().UnixMilli()), Broker: m.cfg.Self, NoAborts: len(c.TxnIndex) == 0}
 	if !shard.view(r.id, func(x *tier.Index) { s.Epochs = x.Lineage(logOf(v)).EpochsOf(c.Base, c.End) }) || v.LogStart >= c.End {
 		return nil
 	}
