@@ -82,9 +82,10 @@ func TestLineage(t *testing.T) {
 			"1:0-15 end 10"},
 		"the new lineage is uploaded": {index(seg(1, 0, 20, done), seg(2, 20, 30, done), seg(3, 10, 25, done, Epoch{0, 10}, Epoch{2, 15})),
 			Log{unclean, 0, 25, 40, 0}, "1:0-15 3:15-25 end 25"},
-		"an epoch that the log never had": {index(seg(1, 0, 20, done, Epoch{0, 0}, Epoch{1, 12})), Log{unclean, 0, 0, 40, 0}, "1:0-12 end 0"},
-		"a follower that is behind":       {index(seg(1, 0, 20, done)), Log{one, 0, 0, 12, 0}, "1:0-12 end 0"},
-		"messages without an epoch":       {index(seg(1, 0, 10, done, Epoch{3, 0})), Log{[]Epoch{{3, 25}}, 0, 0, 30, 0}, "1:0-10 end 10"},
+		"an epoch that the log never had": {index(seg(1, 0, 20, done, Epoch{0, 0}, Epoch{1, 12})), Log{unclean, 0, 0, 40, 0},
+			"1:0-12 end 0"},
+		"a follower that is behind": {index(seg(1, 0, 20, done)), Log{one, 0, 0, 12, 0}, "1:0-12 end 0"},
+		"messages without an epoch": {index(seg(1, 0, 10, done, Epoch{3, 0})), Log{[]Epoch{{3, 25}}, 0, 0, 30, 0}, "1:0-10 end 10"},
 		"KAFKA-16452, a rebuilt epoch cache": {index(seg(1, 0, 10, done), seg(2, 10, 20, done, Epoch{0, 10}, Epoch{1, 15})),
 			Log{[]Epoch{{1, 20}}, 0, 20, 30, 0}, "1:0-10 2:10-20 end 20"},
 	} {

@@ -63,15 +63,13 @@
 //   - Downloads stay within remote.log.manager.fetch.max.bytes.per.second, and leave 5 % of the disk free, or 16 GiB if that
 //     is less. A new replica waits until its leader has finished.
 //   - An offline replica: The objects are kept until this replica has downloaded its records too, because an older release
-//     could rejoin the ISR without them. After --force, the replica fetches the log again before it rejoins, unless the topic
+//     could rejoin the ISR without them. After --force, the replica fetches the log again before it rejoins, even if the topic
 //     is tiered again by then.
 //   - A partition is offline, or its leader changes, just as tiering is disabled: The partition keeps all its records, as with
 //     --copy-back, so its replicas need the disk space. Only the broker that leads at that moment advances the log start
 //     offset.
-//   - Enabling it again, or cancelling: Deletions of remote segments may still be pending. If remote segments are left, a
-//     replica whose whole log is local therefore pauses local retention for a minute. Meanwhile it reports no offsets as
-//     uploaded, and its new followers copy the whole log. The same applies for a minute after setting
-//     remote.log.delete.on.disable=true, and after each startup with that config.
+//   - Enabling it again: Deletions of remote segments may still be pending. Only uploads after the topic's tier.Cutoff replace
+//     local segments, so the leader uploads its log again. Older objects that are left expire with the topic's retention.
 //   - The cluster has an Apache Kafka node: No replica downloads records, and --copy-back is rejected. Each replica keeps only
 //     its own local records, and the plan names the largest loss in the ISR.
 package remotelog
