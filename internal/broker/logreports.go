@@ -25,6 +25,9 @@ func (b *Broker) updateLogReport(h *hosted, mp *metadata.Partition) {
 		return
 	}
 	r := recovery.Report{Partition: idOf(h.P), LeaderEpoch: mp.LeaderEpoch, Dir: h.Dir().ID, Log: h.P.LogSummary()}
+	if h.untiered {
+		r.Log = r.Untiered(mp, b.cfg.Self)
+	}
 	b.reports.Lock()
 	defer b.reports.Unlock()
 	if b.reports.all == nil {

@@ -68,6 +68,9 @@ func (b *broker) logReports() (reports []recovery.Report) {
 	for _, h := range b.hosted {
 		if _, p, ok := b.img.PartitionByID(h.key()); ok && p.Leader == model.NoBroker && b.disk.failed == nil {
 			r := recovery.Report{Partition: h.key(), LeaderEpoch: p.LeaderEpoch, Dir: b.dir, Log: h.p.LogSummary()}
+			if h.untiered {
+				r.Log = r.Untiered(p, model.BrokerID(b.id))
+			}
 			reports = append(reports, h.recovery.Report(r, h.missing))
 			b.w.check.reported(h, r)
 		}
