@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/configdef"
 	"tidemark/internal/effect"
 	"tidemark/internal/metadata"
+	"tidemark/internal/model"
 )
 
 // Roles are process.roles.
@@ -77,13 +78,13 @@ func (c *Config) MetadataWarnings(img *metadata.Image) []string {
 	}
 	if c.Broker { // a controller's file does not show which retention the brokers have
 		for _, stored := range c.View(img).ReadOnlyConfigs() {
-			warnings = append(warnings, readOnlyWarning(stored))
+			warnings = append(warnings, readOnlyWarning(c.View(img), stored))
 		}
 	}
 	return warnings
 }
 
-func readOnlyWarning(stored configdef.ReadOnlyConfig) string {
+func readOnlyWarning(view configdef.View, stored configdef.ReadOnlyConfig) string {
 	target := "--cluster"
 	if stored.Resource.Name != "" {
 		target = "--broker " + stored.Resource.Name
@@ -91,9 +92,17 @@ func readOnlyWarning(stored configdef.ReadOnlyConfig) string {
 	outcome, command := "this broker ignores its stored value", fmt.Sprintf("tidemark config unset %s %s", target, stored.Name)
 	if stored.RetentionMs != "" {
 		outcome = "this broker applies its stored value only because that lengthens retention"
-		command = fmt.Sprintf("tidemark config set %s log.retention.ms=%s && %s", target, stored.RetentionMs, command)
 	}
-	return fmt.Sprintf("%s is not dynamic, and %s; if the brokers' files differ, follow tidemark explain, and otherwise run: %s",
+	if stored.Resource.Name == "" {
+		view.Node = model.NoBroker // the value can apply on other brokers although this one overrides it
+	}
+	for _, other := range view.ReadOnlyConfigs() {
+		if other.Resource == stored.Resource && other.Name == stored.Name && other.RetentionMs != "" {
+			command = fmt.Sprintf("tidemark config set %s log.retention.ms=%s && %s", target, other.RetentionMs, command)
+		}
+	}
+	return fmt.Sprintf("%s is not dynamic, and %s; if you need the value, set it in the node's file; to remove it, follow "+
+		"tidemark explain, or if all brokers run Tidemark with the same settings, run: %s",
 		stored.Name, outcome, command)
 }
 

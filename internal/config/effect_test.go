@@ -86,5 +86,11 @@ func TestWarningOfAStoredReadOnlySetting(t *testing.T) {
 		if got := fmt.Sprint(c.MetadataWarnings(img)); !strings.HasSuffix(got, ending) {
 			t.Errorf("with %s stored: %s", hours, got)
 		}
+		// The other brokers depend on the value although this one does not.
+		own := metadata.Resource{Type: metadata.BrokerResource, Name: fmt.Sprint(c.NodeID)}
+		img.Configs[own] = map[string]string{"log.retention.ms": "5"}
+		if got := fmt.Sprint(c.MetadataWarnings(img)); !strings.HasSuffix(got, ending) {
+			t.Errorf("with %s stored and overridden: %s", hours, got)
+		}
 	}
 }

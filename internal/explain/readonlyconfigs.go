@@ -42,7 +42,7 @@ func checkReadOnlyConfigs(q *inquiry) {
 			f.Advice = "Apache Kafka would ignore it and delete the older records. Replace it with log.retention.ms:"
 			f.Command = strings.Join(append(q.keepRetention(c), remove), " && ")
 		default:
-			f.Sentence += ": it has no effect"
+			f.Sentence += ": Tidemark 0.7 and later ignore it"
 			f.Advice = "If you need the value, set it in the nodes' configuration. Remove the stored one:"
 		}
 		q.addRisk(f)

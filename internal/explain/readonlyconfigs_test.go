@@ -23,7 +23,7 @@ func TestStoredReadOnlyConfigs(t *testing.T) {
 	}
 	const risk = "SETTING_NOT_IN_EFFECT setting log.retention.hours note"
 	runCases(t, []diagnosisCase{
-		{"shorter", stored("1", day), risk, "it has no effect"},
+		{"shorter", stored("1", day), risk, "Tidemark 0.7 and later ignore it"},
 		{"longer", stored("48", day), risk, "--cluster log.retention.ms=172800000 && tidemark config unset"},
 		{"a file is unknown", stored("1", ""), risk, "its effect on broker 2 is unknown"},
 		{"one broker has its own retention", func(e *Evidence) {

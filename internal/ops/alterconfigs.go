@@ -70,8 +70,14 @@ func (a *Admin) PlanConfigs(ctx context.Context, r ConfigResource, values map[st
 		case name == metadata.TierDisablingConfig: // DescribeConfigs omits it
 		case c.Unset && old.Override:
 			c.New = old.inherited
+			if (name == "log.retention.hours" || name == "log.retention.minutes") && !current["log.retention.ms"].Override {
+				plan.Warnings = append(plan.Warnings, fmt.Sprintf("removing %s deletes records on brokers whose retention it lengthens; "+
+					"to keep them, set log.retention.ms on %v", name, r))
+			}
 		case c.Unset && old.ReadOnly && r.kind == kmsg.ConfigResourceTypeBroker && r != ClusterConfigs():
-			c.New = c.Old // a broker does not describe a stored value that it ignores
+			c.New, c.NoOp = c.Old, true // a broker does not describe a stored value that it ignores
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s has no dynamic value in effect on %v; an ignored one is removed",
+				name, r))
 		case c.Unset:
 			c.New, c.NoOp = c.Old, true
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s is not set on %v, so there is nothing to unset", name, r))

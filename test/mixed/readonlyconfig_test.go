@@ -53,6 +53,7 @@ func TestLongerRetentionOfAnEarlierReleaseStays(t *testing.T) {
 	wantOldRecordsKept(t, n, "10800000", keep+" && tidemark "+remove)
 
 	wantText(t, runOn(t, n, "config set --cluster log.retention.ms=2h --dry-run"), "can delete records")
+	wantText(t, runOn(t, n, remove+" --dry-run"), "removing log.retention.hours deletes records")
 	runOn(t, n, keep)
 	runOn(t, n, remove)
 	wantText(t, runOn(t, n, "config get --topic kept retention.ms"), "10800000")

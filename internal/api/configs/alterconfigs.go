@@ -147,11 +147,18 @@ func (a *describeConfigsAPI) serveAlterConfigs(ctx context.Context, s api.Submit
 	}
 	for k, res := range resp.Resources {
 		outcomes[may[k]] = asked[may[k]].outcome(api.VerdictCode(res.Code), api.VerdictText(res))
-		if !res.Failed() {
+		if !res.Failed() && !validatesOnly(c.Msg) {
 			a.warnOfReadOnly(asked[may[k]])
 		}
 	}
 	return alterResponse(c.Msg, outcomes), nil
+}
+
+func validatesOnly(msg kmsg.Request) bool {
+	if req, ok := msg.(*kmsg.AlterConfigsRequest); ok {
+		return req.ValidateOnly
+	}
+	return msg.(*kmsg.IncrementalAlterConfigsRequest).ValidateOnly
 }
 
 // warnOfReadOnly logs the accepted settings that a broker would have rejected. Kafka's controller accepts them too.
