@@ -95,6 +95,8 @@ func samples(def setting.Def, source int) []string {
 		return []string{"*", "0:1"}
 	case def.Kind == setting.Double:
 		return []string{fmt.Sprint("0.1", source), fmt.Sprint("0.9", source)}
+	case strings.HasPrefix(def.Name, "retention.") && source%2 == 0:
+		return []string{strconv.Itoa(source), "-1"}
 	case def.Max < 100:
 		return []string{strconv.Itoa(source), strconv.Itoa(source + 4)}
 	case def.Min > 0:

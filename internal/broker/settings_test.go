@@ -5,6 +5,7 @@ import (
 	"tidemark/internal/commitlog"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/metadata"
 )
 
@@ -114,4 +115,13 @@ func TestLogSettingsOfATopic(t *testing.T) {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
 	})
+}
+
+// A change of a broker config resolves every topic again. Only the conversion of hours allocates.
+func TestResolvingATopicAllocatesOnce(t *testing.T) {
+	b, img := &Broker{cfg: Config{Self: 1001}}, metadata.Empty()
+	file := configdef.Static{"log.retention.hours": "168", "log.cleanup.policy": "compact,delete"}
+	if n := testing.AllocsPerRun(10, func() { b.resolveTopic(img, "a", file) }); n > 1 {
+		t.Errorf("%v allocations", n)
+	}
 }

@@ -55,10 +55,11 @@ func (b *Broker) resolve(img *metadata.Image, tp model.TopicPartition) topicConf
 
 // retention returns a retention limit, and warns of an invalid one.
 func (b *Broker) retention(v configdef.View, topic string, k configdef.Typed[int64]) int64 {
-	if v.Resolve(topic, k.Key).Invalid {
+	limit := v.Int(topic, k)
+	if limit < 0 && v.Resolve(topic, k.Key).Invalid {
 		b.cfg.Log.Warn("treating an invalid retention limit as unlimited", "topic", topic, "config", k.Name)
 	}
-	return v.Int(topic, k)
+	return limit
 }
 
 // resolveTopic leaves out what differs between the partitions of a topic.

@@ -223,3 +223,13 @@ func TestThrottleInAFileIsOnlyAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestEndlessRetentionIsReportedAsByEarlierReleases(t *testing.T) {
+	c, err := loadSingleNode("log.retention.hours=2147483647")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := c.derived()["log.retention.ms"].Value; got != "9223372036854775807" {
+		t.Errorf("log.retention.ms=%s", got)
+	}
+}

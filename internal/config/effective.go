@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tidemark/internal/configdef"
@@ -86,12 +88,18 @@ func (c *Config) Shareable() []Effective {
 
 // derived are values that follow from other settings.
 func (c *Config) derived() map[string]Setting {
-	file := c.View(nil)
+	inMillis := func(k configdef.Typed[int64]) string {
+		ms := c.View(nil).Int("", k)
+		if configdef.Millis(ms) == math.MaxInt64 { // never; explain compares this text with that of earlier releases
+			ms = math.MaxInt64
+		}
+		return strconv.FormatInt(ms, 10)
+	}
 	out := map[string]Setting{
 		"metadata.log.dir":   {Value: c.MetadataDir, From: "the first log directory"},
 		"tidemark.state.dir": {Value: c.StateDir, From: "the first log directory"},
-		"log.retention.ms":   {Value: file.Resolve("", configdef.RetentionMs.Key).Text, From: "log.retention.minutes or .hours"},
-		"log.roll.ms":        {Value: file.Resolve("", configdef.SegmentMs.Key).Text, From: "log.roll.hours"},
+		"log.retention.ms":   {Value: inMillis(configdef.RetentionMs), From: "log.retention.minutes or .hours"},
+		"log.roll.ms":        {Value: inMillis(configdef.SegmentMs), From: "log.roll.hours"},
 
 		"tidemark.mirror.credentials.dir": {Value: c.MirrorCredentialsDir, From: "tidemark.state.dir"},
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/setting"
 )
 
@@ -96,9 +97,9 @@ func (r *ruleBook) times() {
 		min   int64
 		also  bool // below zero is no limit
 	}{
-		{[]string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"}, 1, true},
-		{[]string{"log.roll.ms", "log.roll.hours"}, 1, false},
-		{[]string{"log.roll.jitter.ms", "log.roll.jitter.hours"}, 0, false},
+		{configdef.RetentionMs.SynonymNames(), 1, true},
+		{configdef.SegmentMs.SynonymNames(), 1, false},
+		{configdef.SegmentJitterMs.SynonymNames(), 0, false},
 	} {
 		name := t.names[max(slices.IndexFunc(t.names, r.has), 0)]
 		if n := r.int64(name); t.also {

@@ -1,7 +1,5 @@
 package configdef
 
-import "slices"
-
 // minISRMax keeps a stored min.insync.replicas within an int on every platform.
 const minISRMax = 1 << 20
 
@@ -12,10 +10,10 @@ func (v View) MinISR(topic string) int {
 
 // Deletes reports whether retention applies to a topic.
 func (v View) Deletes(topic string) bool {
-	return slices.Contains(v.List(topic, CleanupPolicy), "delete")
+	return v.Contains(topic, CleanupPolicy, "delete")
 }
 
 // Compacts reports whether a topic's cleanup policy includes compaction.
 func (v View) Compacts(topic string) bool {
-	return slices.Contains(v.List(topic, CleanupPolicy), "compact")
+	return v.Contains(topic, CleanupPolicy, "compact")
 }

@@ -13,8 +13,8 @@
 //  1. The sources are, strongest first: the topic, this broker, all brokers, the node's file and the default. Within a
 //     source, the finest unit comes first.
 //  2. A stored value of a read-only setting counts only if it lengthens retention.
-//  3. An invalid value enables no deletion and no unclean election. A retention limit is then unlimited, a switch or a choice
-//     is off or has its default, and a list omits the member. Any other number falls back to the next source.
+//  3. An invalid retention.ms or retention.bytes is unlimited, an invalid switch is off, an invalid choice has its default,
+//     and a list omits an invalid member. Any other invalid number falls back to the next source.
 //  4. A stored number outside today's range applies, because an earlier release or Apache Kafka accepted it.
 package configdef
 

@@ -2,12 +2,14 @@ package configdef
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"tidemark/internal/setting"
 )
 
-// Typed is a key whose values have the Go type T. keys.gen.go has one for each key that can change at run time.
+// Typed is a key whose values have the Go type T. keys.gen.go has one for each topic config and each supported
+// dynamic setting that no topic inherits.
 type Typed[T any] struct {
 	*Key
 	parse func(string) T
@@ -28,8 +30,15 @@ func (v View) Bool(topic string, k Typed[bool]) bool { return k.in(v, topic) }
 // Text returns a string.
 func (v View) Text(topic string, k Typed[string]) string { return k.in(v, topic) }
 
-// List returns the members of a list.
-func (v View) List(topic string, k Typed[[]string]) []string { return k.in(v, topic) }
+// Contains reports whether a list has a member.
+func (v View) Contains(topic string, k Typed[[]string], member string) bool {
+	for m := range strings.SplitSeq(v.Resolve(topic, k.Key).Text, ",") {
+		if setting.Trim(m) == member {
+			return true
+		}
+	}
+	return false
+}
 
 func (k Typed[T]) in(v View, topic string) T { return k.parse(v.Resolve(topic, k.Key).Text) }
 

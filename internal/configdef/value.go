@@ -56,15 +56,16 @@ func (k *Key) integer(synonym *Key, text string) (meaning string, valid bool) {
 }
 
 func (k *Key) knownMembers(list string) (meaning string, valid bool) {
-	if k.Choices == nil || slices.Contains(k.Choices, list) {
+	if k.Choices == nil || list == "" {
 		return list, true
 	}
-	all := setting.Members(list)
-	members := slices.DeleteFunc(all, func(m string) bool { return !slices.Contains(k.Choices, m) })
-	if len(members) == len(all) {
-		return list, true
+	unknown := func(member string) bool { return !slices.Contains(k.Choices, setting.Trim(member)) }
+	for member := range strings.SplitSeq(list, ",") {
+		if unknown(member) {
+			return strings.Join(slices.DeleteFunc(setting.Members(list), unknown), ","), false
+		}
 	}
-	return strings.Join(members, ","), false
+	return list, true
 }
 
 // scale multiplies without overflow.
