@@ -39,3 +39,14 @@ func TestEmptiedLogKeepsItsLastEpoch(t *testing.T) {
 		})
 	}
 }
+
+func TestLastDeletedEpochMovesWithTheLog(t *testing.T) {
+	l, o, mem := recordedLog(t)
+	must(t, errors.Join(l.Roll(), l.AdvanceStart(40), mem.MkdirAll(o.Dir+".future")))
+	m := l.NewMirror(o.Dir + ".future")
+	o.Dir += ".moved"
+	must(t, m.Switch(Relocation{Dir: o.Dir, Trash: o.Dir + ".trash", MaxBacklog: 1 << 20, Admit: func(int64) error { return nil }}))
+	if epoch := open(t, o).LastBatchEpoch(); epoch != 0 {
+		t.Errorf("last epoch %d, want 0", epoch)
+	}
+}

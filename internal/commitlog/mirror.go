@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"tidemark/internal/model"
@@ -83,7 +84,8 @@ func (m *Mirror) listLocked() (map[string]fileVersion, error) {
 	skipped := []string{logSuffix, deletedSuffix, cleanedSuffix, swapSuffix, vfs.TempSuffix}
 	for _, name := range names {
 		_, isRecord := parseStartRecord(name)
-		temporary := !isRecord && name != segmentListName && slices.Contains(skipped, filepath.Ext(name))
+		evidence := isRecord || name == segmentListName || strings.HasPrefix(name, lastDeletedPrefix)
+		temporary := !evidence && slices.Contains(skipped, filepath.Ext(name))
 		if name == partitionMetadataName || temporary {
 			continue
 		}

@@ -140,7 +140,7 @@ func checkLostRecords(q *inquiry) {
 		Command: "tidemark lost-found list --config server.properties"}, nil)
 }
 
-// checkBestLogElections reports recoveries in which no replica had more than the new leader.
+// checkBestLogElections reports recoveries in which no replica is known to have had more committed records than the new leader.
 func checkBestLogElections(q *inquiry) {
 	events, newest := q.recentEvents(report.BestLogElection, uncleanWindow)
 	if len(events) == 0 {

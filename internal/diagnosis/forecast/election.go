@@ -20,7 +20,7 @@ type Election struct {
 type Candidate struct {
 	Broker model.BrokerID `json:"broker"`
 	LogEnd model.Offset   `json:"logEnd"`
-	// LastEpoch is the leader epoch of the last batch; -1 if the log is empty or the epoch is unknown.
+	// LastEpoch is the leader epoch of the last batch; -1 if it is unknown.
 	LastEpoch model.LeaderEpoch `json:"lastEpoch"`
 	// Lacks is the number of records that another known replica has beyond LogEnd, and Committed how many of
 	// those are known to be committed. Offline replicas may have more.
