@@ -345,6 +345,7 @@ func (b *Broker) leadOn(leaders []*change, img *metadata.Image) {
 		b.dropLogReport(h)
 		s := stateOf(c, img)
 		s.MinISR = b.resolve(img, c.tp).minISR
+		h.minISR = s.MinISR
 		if err := h.P.BecomeLeader(s); err != nil {
 			kind := journal.ReplicaFailed
 			if errors.Is(err, partition.ErrFencedEpoch) { // after a crash, the first metadata can be older than the log

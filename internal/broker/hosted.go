@@ -17,6 +17,7 @@ type hosted struct {
 	*logdir.Replica
 	recovery recovery.Replica // guarded by apply
 	unsafe   bool             // unclean.leader.election.enable: the topic prefers availability
+	minISR   int              // the last min.insync.replicas that it got as the leader
 	repair   replicaRepair
 	failed   atomic.Bool // it is offline, and reported as lost
 	// leads is the leader epoch in which the coordinators were told that this

@@ -175,7 +175,9 @@ func (b *Broker) reconfigure(img *metadata.Image, some []*hosted) {
 		h.unsafe = c.unclean
 		h.P.Log().UpdateConfig(c.log)
 		h.P.UpdateSettings(c.settings)
-		b.updateMinISR(h, img)
+		if c.minISR != h.minISR {
+			b.updateMinISR(h, img)
+		}
 		b.proofs.grant(h)
 		perform(h.P)
 	}
