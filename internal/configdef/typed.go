@@ -9,7 +9,7 @@ import (
 )
 
 // Typed is a key whose values have the Go type T. keys.gen.go has one for each topic config and each supported
-// dynamic setting that no topic inherits.
+// dynamic setting that no topic inherits, except those that the generator lists as untyped.
 type Typed[T any] struct {
 	*Key
 	parse func(string) T

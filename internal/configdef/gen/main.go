@@ -15,6 +15,18 @@ import (
 
 const output = "keys.gen.go"
 
+// untyped lists the keys that get no variable, because no code reads them through a typed key.
+var untyped = []string{
+	"compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
+	"errors.deadletterqueue.group.enable", "remote.storage.enable",
+	"follower.replication.throttled.replicas", "leader.replication.throttled.replicas",
+	"max.connection.creation.rate", "max.connections", "max.connections.per.ip", "max.connections.per.ip.overrides",
+	"remote.log.index.file.cache.total.size.bytes",
+	"remote.log.manager.copier.thread.pool.size", "remote.log.manager.expiration.thread.pool.size",
+	"remote.log.manager.copy.max.bytes.per.second", "remote.log.manager.fetch.max.bytes.per.second",
+	"tidemark.ssl.reload.validation.enable",
+}
+
 func main() {
 	source, err := render()
 	if err == nil {
@@ -42,6 +54,9 @@ func render() ([]byte, error) {
 }
 
 func variable(table string, k *configdef.Key) string {
+	if slices.Contains(untyped, k.Name) {
+		return ""
+	}
 	goType, parser := "string", "parseText"
 	switch k.Kind {
 	case setting.Short, setting.Int, setting.Long:
