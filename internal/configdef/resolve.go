@@ -151,3 +151,11 @@ func (v View) Dynamic() map[string]string {
 	}
 	return all
 }
+
+// Configured returns Dynamic, and the file's value of every other setting.
+func (v View) Configured() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, v.Static)
+	maps.Copy(all, v.Dynamic())
+	return all
+}

@@ -122,3 +122,12 @@ func TestResolvingDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", allocations)
 	}
 }
+
+func TestConfiguredPrefersOnlyDynamicValues(t *testing.T) {
+	v := View{Image: metadata.Empty(), Static: Static{"max.connections": "1", "ssl.client.auth": "required"}}
+	cluster := metadata.Resource{Type: metadata.BrokerResource}
+	v.Image.Configs[cluster] = map[string]string{"max.connections": "2", "ssl.client.auth": "none"}
+	if got := v.Configured(); !maps.Equal(got, map[string]string{"max.connections": "2", "ssl.client.auth": "required"}) {
+		t.Errorf("got %v", got)
+	}
+}

@@ -25,11 +25,11 @@ var pathSettings = map[Resource][]string{
 
 // chosen returns the settings of a broker that are not defaults, static and dynamic ones.
 func (q *inquiry) chosen(id model.BrokerID) map[string]string {
-	values := map[string]string{}
+	view := configdef.View{Image: q.Image, Node: id}
 	if n := q.Nodes[id]; n != nil && n.Settings != nil {
-		maps.Copy(values, n.Settings.Values)
+		view.Static = n.Settings.Values
 	}
-	maps.Copy(values, q.configsOf(id).Dynamic())
+	values := view.Configured()
 	maps.DeleteFunc(values, isDefault)
 	return values
 }
