@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/configdef"
 	"tidemark/internal/effect"
+	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -89,7 +90,8 @@ func readOnlyWarning(view configdef.View, stored configdef.ReadOnlyConfig) strin
 	if stored.Resource.Name != "" {
 		target = "--broker " + stored.Resource.Name
 	}
-	outcome, command := "this broker ignores its stored value", fmt.Sprintf("tidemark config unset %s %s", target, stored.Name)
+	name := legible.ShellWord(stored.Name) // a listener's name can be any text
+	outcome, command := "this broker ignores its stored value", fmt.Sprintf("tidemark config unset %s %s", target, name)
 	if stored.RetentionMs != "" {
 		outcome = "this broker applies its stored value only because that lengthens retention"
 	}
@@ -103,7 +105,7 @@ func readOnlyWarning(view configdef.View, stored configdef.ReadOnlyConfig) strin
 	}
 	return fmt.Sprintf("%s is not dynamic, and %s; if you need the value, set it in the node's file; to remove it, follow "+
 		"tidemark explain, or if all brokers run Tidemark with the same settings, run: %s",
-		stored.Name, outcome, command)
+		name, outcome, command)
 }
 
 // Caveat returns why a setting of this configuration is not in effect, or "". It completes "The setting has".

@@ -94,3 +94,43 @@ func TestWarningOfAStoredReadOnlySetting(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningOfAStoredListenerSetting(t *testing.T) {
+	c, err := loadSingleNode("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	warnings := func(broker, name string) string {
+		img := metadata.Empty()
+		img.Configs[metadata.Resource{Type: metadata.BrokerResource, Name: broker}] = map[string]string{name: "secret"}
+		return strings.Join(c.MetadataWarnings(img), "\n")
+	}
+	for suffix, warns := range map[string]struct{ broker, cluster bool }{
+		"ssl.client.auth":                 {true, true},
+		"sasl.enabled.mechanisms":         {true, true},
+		"plain.sasl.jaas.config":          {true, true},
+		"plain.connections.max.reauth.ms": {true, true},
+		"max.connections.per.ip":          {true, true},
+		"ssl.keystore.location":           {cluster: true},
+		"ssl.key.password":                {cluster: true},
+		"ssl.truststore.certificates":     {cluster: true},
+		"max.connections":                 {},
+		"max.connection.creation.rate":    {},
+		"num.network.threads":             {},
+		"plugin.node.id":                  {},
+		"":                                {},
+	} {
+		for broker, warned := range map[string]bool{fmt.Sprint(c.NodeID): warns.broker, "": warns.cluster} {
+			name, want := "listener.name.client."+suffix, ""
+			if warned {
+				want = strings.ReplaceAll(warnings(broker, "ssl.client.auth"), "ssl.client.auth", name)
+			}
+			if got := warnings(broker, name); got != want || warned == (got == "") {
+				t.Errorf("%s for broker %q: got %q, want %q", name, broker, got, want)
+			}
+		}
+	}
+	if got := warnings("", "listener.name.a b.ssl.client.auth"); !strings.HasSuffix(got, " 'listener.name.a b.ssl.client.auth'") {
+		t.Errorf("the command does not quote the name: %s", got)
+	}
+}

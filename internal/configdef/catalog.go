@@ -60,6 +60,16 @@ func Unlisted(name string, general ...*Key) *Key {
 	return k
 }
 
+// TrimListener returns a name without its prefix "listener.name.NAME.", if it has one.
+func TrimListener(name string) string {
+	rest, ok := strings.CutPrefix(name, "listener.name.")
+	if !ok {
+		return name
+	}
+	_, rest, _ = strings.Cut(rest, ".")
+	return rest
+}
+
 // AddForTest appends a row to topic.tsv until undo is called. Neither may run concurrently with any use of the package.
 func AddForTest(row string) (undo func()) {
 	before := known

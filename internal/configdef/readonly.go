@@ -1,8 +1,11 @@
 package configdef
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 
 	"tidemark/internal/metadata"
 )
@@ -16,7 +19,7 @@ type ReadOnlyConfig struct {
 	RetentionMs string
 }
 
-// ReadOnlyConfigs lists the stored values that would take effect in a file, the node's own before the cluster's.
+// ReadOnlyConfigs lists the stored values of supported settings that are not dynamic, the node's own before the cluster's.
 func (v View) ReadOnlyConfigs() (out []ReadOnlyConfig) {
 	retention := v.Resolve("", RetentionMs.Key)
 	for _, source := range []Source{Broker, Cluster} {
@@ -24,19 +27,35 @@ func (v View) ReadOnlyConfigs() (out []ReadOnlyConfig) {
 		if source == Broker {
 			r.Name = strconv.Itoa(int(v.Node))
 		}
-		settings := v.settings(source)
-		for _, k := range BrokerSettings() {
-			if _, stored := settings[k.Name]; !stored || k.Mode != ReadOnly || k.Status != Honoured {
+		for _, name := range slices.Sorted(maps.Keys(v.settings(source))) {
+			if !isReadOnly(name, source) {
 				continue
 			}
-			c := ReadOnlyConfig{Resource: r, Name: k.Name}
-			if retention.Source == source && retention.Name == k.Name {
+			c := ReadOnlyConfig{Resource: r, Name: name}
+			if retention.Source == source && retention.Name == name {
 				c.RetentionMs = retention.Text
 			}
 			out = append(out, c)
 		}
 	}
 	return out
+}
+
+// isReadOnly reports whether a name is a supported setting, or a listener's form of one, that is not dynamic in a source.
+func isReadOnly(name string, source Source) bool {
+	general := TrimListener(name)
+	k, listed := LookupBroker(general)
+	switch {
+	case general == name:
+		return listed && k.Status == Honoured && k.Mode == ReadOnly
+	case listed:
+		dynamic := k.Connections || k.Certificate && source == Broker
+		return k.Status == Honoured && !dynamic
+	}
+	// A SASL mechanism can follow the listener. Any other name may be a plug-in's.
+	_, general, _ = strings.Cut(general, ".")
+	perMechanism := strings.HasPrefix(general, "sasl.") || general == "connections.max.reauth.ms"
+	return perMechanism && BrokerSetting(general).Status == Honoured
 }
 
 // lengthens reports whether a stored read-only value exceeds the limit that topics inherit without any. Kafka ignores such

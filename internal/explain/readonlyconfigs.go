@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -29,7 +30,7 @@ func checkReadOnlyConfigs(q *inquiry) {
 		if c.resource.Name != "" {
 			scope = "broker " + c.resource.Name
 		}
-		remove := q.unset("broker", []string{c.resource.Name}, c.name)
+		remove := q.unset("broker", []string{c.resource.Name}, legible.ShellWord(c.name))
 		f := draft{Code: CodeSettingIneffective, Culprit: named(OfSetting, c.name), Never: true,
 			Sentence: fmt.Sprintf("The setting %s is not dynamic, but a value is stored for %s", c.name, scope),
 			Command:  remove}

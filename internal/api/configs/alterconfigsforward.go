@@ -127,7 +127,7 @@ func (a *alterConfigsAPI) refuse(c *api.Call, r alteredResource) error {
 // are never everybody's.
 func (a *alterConfigsAPI) refuseSettings(set []assignment, own bool) error {
 	fixed := slices.DeleteFunc(slices.Clone(set), func(s assignment) bool {
-		general := ofListener(s.name) // a setting of a single listener counts at start, if at all
+		general := configdef.TrimListener(s.name) // a setting of a single listener counts at start, if at all
 		return !a.fixed[s.name] && (general == s.name || limitsConnections(s.name) || own && Renews(s.name) ||
 			a.now.settings[general].Kind == "")
 	})

@@ -348,7 +348,7 @@ func (a *describeConfigsAPI) allBrokers(img *metadata.Image) (out []configEntry)
 
 // general returns the setting that name overrides for a listener or one of its SASL mechanisms, or else name.
 func (a *describeConfigsAPI) general(name string) string {
-	general := ofListener(name)
+	general := configdef.TrimListener(name)
 	if general == name {
 		return name
 	}

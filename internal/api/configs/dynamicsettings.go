@@ -24,13 +24,13 @@ const cordonedDirs = "cordoned.log.dirs"
 
 // Renews reports whether a name is a listener's prefix and a certificate setting, which can be changed for one broker.
 func Renews(name string) bool {
-	general := ofListener(name)
+	general := configdef.TrimListener(name)
 	return general != name && configdef.BrokerSetting(general).Certificate
 }
 
 // limitsConnections reports whether a name is a connection limit of the broker or of a listener.
 func limitsConnections(name string) bool {
-	return configdef.BrokerSetting(ofListener(name)).Connections
+	return configdef.BrokerSetting(configdef.TrimListener(name)).Connections
 }
 
 func dynamicSetting(name string) bool {
@@ -51,7 +51,7 @@ func (a *describeConfigsAPI) checkSettings(img *metadata.Image, set []assignment
 			def = k.Def
 		}
 		if limitsConnections(s.name) || Renews(s.name) {
-			def = a.settings[ofListener(s.name)].Def
+			def = a.settings[configdef.TrimListener(s.name)].Def
 		}
 		if def.Kind == "" || s.list && def.Kind != setting.List { // the controller knows what can't be appended to
 			continue
@@ -112,14 +112,4 @@ func (a *describeConfigsAPI) checkThreads(img *metadata.Image, name, value strin
 			"Invalid value %d for configuration %s: Value must be at least half the current one, %d", next, name, was)
 	}
 	return nil
-}
-
-// ofListener finds the setting behind one of a single listener.
-func ofListener(name string) string {
-	rest, ok := strings.CutPrefix(name, "listener.name.")
-	if !ok {
-		return name
-	}
-	_, rest, _ = strings.Cut(rest, ".")
-	return rest
 }
