@@ -84,7 +84,11 @@ func (l *Log) shrinkRemoteRange(off model.Offset) error {
 	if l.raiseLogStart(off); !ends {
 		return nil
 	}
-	return removeIfThere(l.fs, l.file(startSnapshotName)) // or Open would restore the range
+	// Open would restore the range from this file, even below a checkpointed log start offset.
+	if err := removeIfThere(l.fs, l.file(startSnapshotName)); err != nil {
+		return err
+	}
+	return ioError(l.fs.SyncDir(l.Dir()))
 }
 
 // DropRemoteRange moves the log start offset to the local start, after tiering was disabled.

@@ -95,6 +95,20 @@ func TestLocalRetentionNeedsARemoteCopy(t *testing.T) {
 	}
 }
 
+func TestDeletedRemoteRangeStaysDeletedAfterAPowerLoss(t *testing.T) {
+	disk := newMem(t)
+	l := tieredLog(t, tieredOptions(disk))
+	offload(t, l, 20)
+	must(t, l.Flush(l.End()))
+	must(t, l.syncStartSnapshot())
+	must(t, disk.SyncDir(l.Dir()))
+	must(t, l.AdvanceStart(20))
+
+	o := tieredOptions(disk.CrashClone(0, 1))
+	o.LogStart = 20 // checkpointed
+	wantStarts(t, open(t, o), 20, 20)
+}
+
 func TestLocalRetentionRollsAnOldActiveSegment(t *testing.T) {
 	o := tieredOptions(newMem(t))
 	o.Config.Tier.LocalRetention, o.Config.Tier.LocalRetentionBytes = time.Second, -1
