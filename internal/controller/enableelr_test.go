@@ -57,9 +57,11 @@ func TestEnablingELRKeepsALeaderlessISR(t *testing.T) {
 			if r := o.decide(enable).(*UpdateFeaturesResponse); r.Failed() {
 				o.t.Fatal(r.Message)
 			}
-			for _, fence := range []bool{true, false} {
-				o.decide(&BrokerHeartbeat{Broker: 3, Epoch: o.epoch(3), MetadataOffset: o.img.Offset, WantFence: fence})
+			o.take(o.core.ProcessGone(3, o.env()))
+			if !o.img.Brokers[3].Fenced {
+				o.t.Fatal("broker 3 is not fenced")
 			}
+			o.decide(&BrokerHeartbeat{Broker: 3, Epoch: o.epoch(3), MetadataOffset: o.img.Offset})
 			o.report(3, 60, proof)
 			o.leader(leader)
 		})
