@@ -211,7 +211,9 @@ func (c *checker) agree(h *hosted, l *ledger, from, to model.Offset, leads bool)
 		if err := l.missing(next, b.BaseOffset()); err != nil {
 			return err
 		}
-		next = b.NextOffset()
+		if next = b.NextOffset(); next <= l.bare { // deleted before the fork, and back after a crash
+			return nil
+		}
 		return l.see(b, leads, c)
 	})
 }
@@ -356,8 +358,8 @@ func (c *checker) becameLeader(h *hosted, epoch model.LeaderEpoch) {
 	if l.predatesFork(epoch) {
 		return
 	}
-	l.readopt(h)
 	c.maybeFork(h, l, epoch)
+	l.readopt(h)
 	l.reconciled(h, epoch)
 	delete(l.lostTail, h.b.id)
 	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
@@ -394,6 +396,7 @@ func (c *checker) metadata(before *metadata.Image, batch []metadata.Record, u me
 				c.w.fail("%s: %v: %+v", tp, err, *d.New)
 			}
 			if d.Old != nil {
+				c.noteElections(c.ledger(tp), *d.Old, batch)
 				c.change(tp, d.Old, d.New)
 				c.leftNarrowISR(tp, before, img, d.Old, d.New)
 			}
@@ -418,11 +421,9 @@ func (c *checker) change(tp part, o, n *metadata.Partition) {
 	if n.Leader != o.Leader && n.LeaderEpoch == o.LeaderEpoch {
 		w.fail("SingleLeaderPerEpoch: %s: leader %d after %d in epoch %d", tp, n.Leader, o.Leader, n.LeaderEpoch)
 	}
-	if n.Leader != model.NoBroker && n.Leader != o.Leader {
-		c.noteElection(c.ledger(tp), o, n)
-		if n.PartitionEpoch == o.PartitionEpoch+1 { // otherwise the ISR before the last change is unknown
-			c.elected(tp, o, n)
-		}
+	// After several changes in one batch, the ISR before the last one is unknown.
+	if n.Leader != model.NoBroker && n.Leader != o.Leader && n.PartitionEpoch == o.PartitionEpoch+1 {
+		c.elected(tp, o, n)
 	}
 	c.holders(c.ledger(tp), n.ISR, "ISR commits without a complete copy")
 	if elrEnabled(w.quorum.image()) {
@@ -539,6 +540,9 @@ func (c *checker) deleted(tp part, before model.Offset) {
 // consumed is FetchNeverAboveHW and repeatable read.
 func (c *checker) consumed(k *consumerClient, b record.Batch) {
 	l := c.ledger(k.part)
+	if b.NextOffset() <= l.bare {
+		return
+	}
 	if b.NextOffset() > l.hw {
 		c.w.fail("FetchNeverAboveHW: %s: consumer got [%d, %d), high watermark is %d", k.tp, b.BaseOffset(), b.NextOffset(), l.hw)
 		return

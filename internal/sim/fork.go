@@ -33,8 +33,10 @@ func (l *ledger) predatesFork(epoch model.LeaderEpoch) bool {
 
 // forked reports whether a replica may still differ from the ledger below its high watermark.
 func (l *ledger) forked(h *hosted) bool {
-	_, epoch := h.p.Leads()
-	return l.predatesFork(epoch) || l.stale[h.b.id] == staleLog
+	leads, epoch := h.p.Leads()
+	// A follower can start from segments that its leader uploaded before a loss, and has not committed again yet.
+	startsAhead := l.forkEpoch > 0 && !leads && h.p.Log().HasRemoteRange() && h.p.LocalStart() > l.hw
+	return l.predatesFork(epoch) || l.stale[h.b.id] == staleLog || startsAhead
 }
 
 // mayBeAbandoned reports whether a remote segment has only epochs from before the fork.

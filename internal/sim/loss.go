@@ -100,6 +100,29 @@ func (c *checker) isUnclean(o, n *metadata.Partition) bool {
 	return c.w.cfg.Unclean && n.Recovery == metadata.Recovering && !slices.Contains(o.ISR, n.Leader)
 }
 
+// noteElections follows the leaders of p through a batch, which can elect a replica and then fence it.
+func (c *checker) noteElections(l *ledger, p metadata.Partition, batch []metadata.Record) {
+	for _, r := range batch {
+		change, ok := r.(*metadata.PartitionChangeRecord)
+		if !ok || change.TopicID != l.topic || change.PartitionID != l.tp.Partition {
+			continue
+		}
+		before := p
+		if change.Recovery != nil {
+			p.Recovery = *change.Recovery
+		}
+		if change.ISR != nil {
+			p.ISR = change.ISR
+		}
+		if change.Leader != nil {
+			p.Leader, p.LeaderEpoch = *change.Leader, p.LeaderEpoch+1
+		}
+		if p.Leader != model.NoBroker && p.Leader != before.Leader {
+			c.noteElection(l, &before, &p)
+		}
+	}
+}
+
 // noteElection records the cause, if the new leader of n may lack committed records.
 func (c *checker) noteElection(l *ledger, o, n *metadata.Partition) {
 	if c.isUnclean(o, n) {
