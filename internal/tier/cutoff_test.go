@@ -31,3 +31,22 @@ func TestSegmentThatAPurgeMayDeleteReplacesNoCopy(t *testing.T) {
 		t.Errorf("the remote end after the new upload is %d", end)
 	}
 }
+
+func TestRemoteRangeBelowTheCutoffStaysUsable(t *testing.T) {
+	var x Index
+	epochs := []Epoch{{}}
+	for _, s := range []Segment{
+		{ID: [16]byte{1}, End: 10, EventTime: 100, Epochs: epochs},
+		{ID: [16]byte{2}, Start: 5, End: 15, EventTime: 101, Epochs: []Epoch{{Start: 5}}},
+	} {
+		x.Apply(Started(Partition{}, s))
+		x.Apply(Updated(Partition{}, s, CopyFinished, 1, 200))
+	}
+	if _, ok := x.Lookup(0, 4, nil, 100); !ok {
+		t.Error("a follower cannot start, although offsets 5 to 9 were uploaded again")
+	}
+	l := Leader{Log: Log{Epochs: epochs, LocalStart: 5, End: 20, Cutoff: 100}, Retention: -1, RetentionBytes: -1}
+	if extent := x.Extent(l); extent.End != 15 {
+		t.Errorf("the extent is %+v", extent)
+	}
+}

@@ -15,8 +15,9 @@ type Extent struct {
 
 // Extent returns the uploaded offsets that a leader's plan does not delete.
 func (x *Index) Extent(l Leader) Extent {
-	lineage := x.Lineage(l.Log).spared()
-	end := lineage.Covered(l.Start, l.End)
+	lineage := x.Lineage(l.Log)
+	// A release before 0.7 may have left the remote range in segments below the cutoff.
+	end := lineage.spared().Covered(lineage.Covered(l.Start, max(l.Start, l.LocalStart)), l.End)
 	if l.Purge || end <= l.Start {
 		return Extent{}
 	}

@@ -125,7 +125,7 @@ func (x *Index) holding(off model.Offset) iter.Seq[*Segment] {
 // ends first: a follower that restarts at a segment's end then stays closest to the offset that its leader named.
 func (x *Index) Lookup(epoch model.LeaderEpoch, off model.Offset, avoid Unreadable, cutoff Cutoff) (found Segment, ok bool) {
 	for s := range x.holding(off) {
-		if s.End > off+1 && !cutoff.Spares(s) { // the follower would skip offsets that may have no other remote copy
+		if !cutoff.Spares(s) && !x.hasSparedCopy(s, off+1, cutoff) { // the follower would skip offsets that may have no other remote copy
 			continue
 		}
 		if s.EpochAt(off) == epoch && (!ok || cmp.Or(avoid.compare(s.ID, found.ID), cmp.Compare(s.End, found.End)) < 0) {

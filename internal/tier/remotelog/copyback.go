@@ -189,10 +189,12 @@ func (m *Manager) reportPurgedTopics() (failed error) {
 			continue
 		}
 		if img.PurgeState(t.ID).IsIncomplete(m.cfg.Self) {
-			m.kickAfter(&m.reportPurge, time.Second)
+			again := time.Second
 			if t.IsElectable(m.cfg.Self) {
 				failed = cmp.Or(failed, m.cfg.Report(ctx, tier.Report{Rejoined: t.Name}))
+				again = time.Minute // a controller before 0.7 ignores the report
 			}
+			m.kickAfter(&m.reportPurge, again)
 		}
 		if !img.PurgesTier(t.Name) {
 			continue

@@ -56,5 +56,8 @@ func TestIncompleteBrokerReportsThatItHasRejoined(t *testing.T) {
 			return
 		}
 		w.want("the report", <-s.reports, tier.Report{Rejoined: orders.Topic})
+		sent := len(s.reports)
+		w.pass(10 * time.Second)
+		w.want("the repetitions of an ignored report", len(s.reports)-sent, 0)
 	})
 }

@@ -69,7 +69,9 @@
 //     --copy-back, so its replicas need the disk space. Only the broker that leads at that moment advances the log start
 //     offset.
 //   - Enabling it again: Deletions of remote segments may still be pending. Only uploads after the topic's tier.Cutoff replace
-//     local segments, so the leader uploads its log again. Older objects that are left expire with the topic's retention.
+//     local segments, so the leader uploads its log again if a purge had begun. Older objects expire with the topic's retention.
+//     Older nodes record no cutoff, so a replica whose whole log is local also pauses local retention for a minute
+//     (tier.PurgeWatch), as it does after setting remote.log.delete.on.disable=true and after a startup with that config.
 //   - The cluster has an Apache Kafka node: No replica downloads records, and --copy-back is rejected. Each replica keeps only
 //     its own local records, and the plan names the largest loss in the ISR.
 package remotelog

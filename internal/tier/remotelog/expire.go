@@ -122,9 +122,11 @@ func (r *replica) deleteExpired(t *term) error {
 	if !ok {
 		return nil
 	}
-	if err := r.confirmPurge(t, s); err != nil {
+	ctx, cancel, err := r.confirmPurge(t, s)
+	if err != nil {
 		return err
 	}
+	defer cancel()
 	if err := r.shrinkExtent(t, s); err != nil {
 		r.m.count(r.id.Topic, func(c *Counters) { c.DeleteRequests++; c.DeleteErrors++ })
 		return err
@@ -137,7 +139,7 @@ func (r *replica) deleteExpired(t *term) error {
 		}
 		return unconfirmed != nil && len(covers) > 0
 	})
-	if err := r.m.write(t.ctx, s.shard, r.m.updates(r.id, tier.DeleteStarted, s.Begin...)...); err != nil {
+	if err := r.m.write(ctx, s.shard, r.m.updates(r.id, tier.DeleteStarted, s.Begin...)...); err != nil {
 		return err
 	}
 	if r.m.cfg.DeleteDelay > 0 || s.view.Keep.For > 0 {
@@ -149,17 +151,18 @@ func (r *replica) deleteExpired(t *term) error {
 var errPurgeUnconfirmed = errors.New("the controller has not confirmed that tiered storage is still disabled")
 
 // confirmPurge precedes each step of a purge, because this broker may have missed that the topic is tiered again.
-// The controller records the step's tier.Cutoff, after which the step may take any time.
-func (r *replica) confirmPurge(t *term, s survey) error {
+// The step must record DeleteStarted within the returned context, which ends less than purgeSettles after an enabling.
+// Replicas rely on that deadline if they or the controller predate tier.Cutoff.
+func (r *replica) confirmPurge(t *term, s survey) (context.Context, context.CancelFunc, error) {
 	if s.view.Settings.Enabled {
-		return nil
+		return t.ctx, func() {}, nil
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, writeTimeout)
-	defer cancel()
 	if err := r.m.cfg.Report(ctx, tier.Report{Purging: r.id.Topic, Cutoff: tier.CutoffFor(s.Begin)}); err != nil {
-		return fmt.Errorf("%w: %w", errPurgeUnconfirmed, err)
+		cancel()
+		return nil, nil, fmt.Errorf("%w: %w", errPurgeUnconfirmed, err)
 	}
-	return nil
+	return ctx, cancel, nil
 }
 
 func (m *Manager) prepareDeletion(ctx context.Context, p tier.Partition) (release func(), err error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/metadata"
+	"tidemark/internal/model"
 	"tidemark/internal/objstore"
 	"tidemark/internal/tier"
 	"tidemark/internal/tier/layout"
@@ -120,64 +121,50 @@ func TestDisablingDeletesOnlyOnRequest(t *testing.T) {
 	})
 }
 
-func TestLatePurgeSparesLaterUploads(t *testing.T) {
+func TestReenablingDistrustsSegmentsThatMayBeDeleted(t *testing.T) {
 	story(t, func(w *world) {
-		var cutoff atomic.Int64
-		resume := make(chan struct{})
-		log, follower := newLog(true).add(3, 10), newLog(false).add(3, 10)
-		w.start(log, func(c *Config) {
-			c.Report = func(_ context.Context, r tier.Report) error {
-				if r.Purging != "" {
-					cutoff.Store(int64(r.Cutoff))
-					<-resume
-				}
-				return nil
-			}
-		})
-		w.wantStored(0, 10, 20)
-		log.edit(func() { log.view.Settings.Enabled, log.view.Settings.DeleteOnDisable = false, true })
-		w.pass(time.Minute)
-
-		// The purge is confirmed and stalls. The follower has missed the whole disabling.
-		follower.view.PurgeCutoff = cutoff.Load()
-		w.start(follower, func(c *Config) { c.Self = 2 })
-		w.pass(time.Hour)
-		early := follower.Tier().RemoteEnd
-
-		// The leader's clock is a day behind the controller's.
-		log.edit(func() {
-			log.view.Settings.Enabled, log.view.PurgeCutoff = true, time.Now().Add(24*time.Hour).UnixMilli()
-		})
-		w.pass(time.Minute)
-		late := follower.Tier().RemoteEnd
-		close(resume)
-		w.want("the remote end before the new uploads", early, 0)
-		w.want("the remote end after them", late, 30)
-		w.wantStored(0, 10, 20)
-		w.want("the leader's remote end", log.Tier().RemoteEnd, 30)
+		w.tiered()
+		follower := newLog(false).add(3, 10)
+		follower.view.Settings.Enabled, follower.view.Settings.DeleteOnDisable = false, true
+		b := w.start(follower, func(c *Config) { c.Self = 2 })
+		follower.edit(func() { follower.view.Settings.Enabled = true })
+		w.pass(writeTimeout)
+		w.want("the remote end", follower.Tier().RemoteEnd, model.NoOffset)
+		b.restart()
+		w.pass(writeTimeout)
+		w.want("the remote end after a restart", follower.Tier().RemoteEnd, model.NoOffset)
+		w.pass(purgeSettles)
+		w.want("the remote end", follower.Tier().RemoteEnd, 30)
 	})
 }
 
-func TestPurgeNeedsAConfirmation(t *testing.T) {
-	story(t, func(w *world) {
-		var healed atomic.Bool
-		log := newLog(true).add(3, 10)
-		w.start(log, func(c *Config) {
-			c.Report = func(_ context.Context, r tier.Report) error {
-				if r.Purging != orders.Topic || healed.Load() {
-					return nil
-				}
-				return errDown
-			}
+func TestPurgeNeedsARecentConfirmation(t *testing.T) {
+	for name, respond := range map[string]func() error{
+		"no confirmation":     func() error { return errDown },
+		"a late confirmation": func() error { <-time.After(purgeSettles); return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			story(t, func(w *world) {
+				var healed atomic.Bool
+				log := newLog(true).add(3, 10)
+				w.start(log, func(c *Config) {
+					c.Report = func(_ context.Context, r tier.Report) error {
+						if r.Purging != orders.Topic || healed.Load() {
+							return nil
+						}
+						return respond()
+					}
+				})
+				w.wantStored(0, 10, 20)
+				log.edit(func() { log.view.Settings.Enabled, log.view.Settings.DeleteOnDisable = false, true })
+				w.pass(time.Hour)
+				w.wantStored(0, 10, 20)
+				healed.Store(true)
+				w.pass(time.Hour)
+				w.wantStored()
+			})
 		})
-		w.wantStored(0, 10, 20)
-		log.edit(func() { log.view.Settings.Enabled, log.view.Settings.DeleteOnDisable = false, true })
-		w.pass(time.Hour)
-		w.wantStored(0, 10, 20)
-		healed.Store(true)
-		w.pass(time.Hour)
-		w.wantStored()
-	})
+	}
 }
 
 func (w *world) deleteTopic(witnesses ...*broker) {
@@ -272,5 +259,43 @@ func TestBucketFromKafkaIsClaimedAlthoughOldObjectsAreMissing(t *testing.T) {
 		log.add(1, 10)
 		b.restart()
 		w.wantStored(30, 40)
+	})
+}
+
+func TestOnlyUploadsAfterTheCutoffReplaceLocalSegments(t *testing.T) {
+	story(t, func(w *world) {
+		var cutoff atomic.Int64
+		resume := make(chan struct{})
+		log, follower := newLog(true).add(3, 10), newLog(false).add(3, 10)
+		w.start(log, func(c *Config) {
+			c.Report = func(_ context.Context, r tier.Report) error {
+				if r.Purging != "" {
+					cutoff.Store(int64(r.Cutoff))
+					<-resume
+				}
+				return nil
+			}
+		})
+		w.wantStored(0, 10, 20)
+		log.edit(func() { log.view.Settings.Enabled, log.view.Settings.DeleteOnDisable = false, true })
+		w.pass(time.Minute)
+
+		// The purge is confirmed and stalls. The follower has missed the whole disabling.
+		follower.view.PurgeCutoff = cutoff.Load()
+		w.start(follower, func(c *Config) { c.Self = 2 })
+		w.pass(time.Hour)
+		early := follower.Tier().RemoteEnd
+
+		// The leader's clock is a day behind the controller's.
+		log.edit(func() {
+			log.view.Settings.Enabled, log.view.PurgeCutoff = true, time.Now().Add(24*time.Hour).UnixMilli()
+		})
+		w.pass(2 * purgeSettles)
+		late := follower.Tier().RemoteEnd
+		close(resume)
+		w.want("the remote end before the new uploads", early, 0)
+		w.want("the remote end after them", late, 30)
+		w.pass(purgeSettles)
+		w.want("the leader's remote end", log.Tier().RemoteEnd, 30)
 	})
 }

@@ -132,7 +132,7 @@ func New(cfg Config) *Manager {
 	m.sweep = task{run: m.sweepDeletedTopics, action: "delete the remote segments of a deleted topic"}
 	m.audit = task{run: m.auditStore, action: "audit the remote store"}
 	m.reportLocal = task{run: m.reportLocalTopics, action: "report the progress of disabling tiered storage"}
-	m.reportPurge = task{run: m.reportPurgedTopics, action: "report the deletion of remote segments"}
+	m.reportPurge = task{run: m.reportPurgedTopics, action: "report the cleanup after disabling tiered storage"}
 	m.scheduleAudit(time.Now())
 	m.kick(&m.probe)
 	m.running.Go(m.tick)

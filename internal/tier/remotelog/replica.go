@@ -88,10 +88,11 @@ type replica struct {
 
 	track, upload, expire, confirm, copyBack task
 
-	attempt  *attempt     // owned by upload
-	delayed  delayed      // owned by upload
-	searched search       // owned by expire
-	extent   storedExtent // owned by expire
+	purge    tier.PurgeWatch // owned by track
+	attempt  *attempt        // owned by upload
+	delayed  delayed         // owned by upload
+	searched search          // owned by expire
+	extent   storedExtent    // owned by expire
 
 	mu struct { // guarded by Manager.mu
 		term                  *term // nil unless the replica leads
@@ -145,7 +146,7 @@ func (m *Manager) changed(id tier.Partition, p localLog) {
 }
 
 func (m *Manager) newReplica(id tier.Partition, p localLog) *replica {
-	r := &replica{m: m, id: id, p: p}
+	r := &replica{m: m, id: id, p: p, purge: tier.PurgeWatch{Settles: purgeSettles}}
 	r.track = task{run: r.trackChanges}
 	r.upload = task{run: r.asLeader(r.uploadSegments), action: "upload a segment", subject: id.String()}
 	r.expire = task{run: r.asLeader(r.expireSegments), action: "expire remote segments", subject: id.String()}
@@ -212,6 +213,9 @@ func (r *replica) lineage(v partition.TierView, f func(tier.Lineage)) (loaded bo
 	return r.shard().view(r.id, func(x *tier.Index) { f(x.Lineage(logOf(v)).Avoiding(avoid)) })
 }
 
+// purgeSettles is how long after tiering is enabled again the deletions of a purge can still reach the metadata topic.
+const purgeSettles = 3 * writeTimeout
+
 // trackChanges reports the remote end to the replica, and starts or stops the leader's tasks. It never waits for the store.
 func (r *replica) trackChanges() error {
 	v, m := r.p.Tier(), r.m
@@ -253,16 +257,16 @@ func (r *replica) trackChanges() error {
 }
 
 func (r *replica) remoteEnd(v partition.TierView) model.Offset {
-	end := model.NoOffset
+	end, segments := model.NoOffset, 0
 	var hole Summary
 	var lost []tier.Piece
 	seen, pending := r.evidence(), false
 	r.shard().view(r.id, func(x *tier.Index) {
+		l := x.Lineage(logOf(v))
+		end, segments = seen.remoteEnd(l, v, r.m.owner.wrong.Load()), x.Len()
 		if !v.Settings.Enabled {
 			return
 		}
-		l := x.Lineage(logOf(v))
-		end = seen.remoteEnd(l, v, r.m.owner.wrong.Load())
 		pending, lost = len(seen.unconfirmed(l, v)) > 0, x.Lost(seen.missing, v.LogStart)
 		if !v.Leads {
 			hole.HoleFrom, hole.HoleTo, _ = l.Hole()
@@ -275,6 +279,11 @@ func (r *replica) remoteEnd(v partition.TierView) model.Offset {
 	}
 	if pending && !seen.tried && v.RemoteEnd == model.NoOffset { // after a restart, the end is unknown rather than low
 		end = model.NoOffset
+	}
+	end, wait := r.purge.RemoteEnd(tier.Replica{RemoteEnd: end, Segments: segments, HasRemoteRange: v.LocalStart > v.LogStart,
+		Enabled: v.Settings.Enabled, Disabling: v.Settings.Disabling, DeleteOnDisable: v.Settings.DeleteOnDisable}, time.Now())
+	if wait > 0 {
+		r.m.kickAfter(&r.track, min(wait, r.m.cfg.Interval))
 	}
 	return end
 }
