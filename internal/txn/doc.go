@@ -36,7 +36,7 @@
 //     record of that epoch, and shows that the epoch's end took effect (lookup.go), or if an unfinished
 //     abort would end it anyway. Invariant 7 keeps its producer away during the lookup.
 //  9. A request gets a fatal error that a later coordinator might not return only after a write has
-//     shown that there is none (reject.go).
+//     shown that no later coordinator exists (reject.go). Verify is exempt.
 //
 // # Records (big endian)
 //
