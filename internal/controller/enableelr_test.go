@@ -67,3 +67,24 @@ func TestEnablingELRKeepsALeaderlessISR(t *testing.T) {
 		})
 	}
 }
+
+// Brokers 2 and 3 are in the ELR. Broker 1 left the ISR earlier, and has a longer log that conflicts with theirs.
+func TestDisablingELRInAnOutageKeepsTheAnchor(t *testing.T) {
+	eachOutage(t, 0, false, func(o outage, elr bool) {
+		if !elr {
+			return
+		}
+		disable := &UpdateFeatures{Updates: []FeatureUpdate{{metadata.ELRVersionFeature, 0, FeatureSafeDowngrade}}}
+		if r := o.decide(disable).(*UpdateFeaturesResponse); r.Failed() {
+			o.t.Fatal(r.Message)
+		}
+		o.restart(1, 2, 3)
+		o.decide(&BrokerHeartbeat{Broker: 1, Epoch: o.epoch(1), MetadataOffset: o.img.Offset, Logs: []recovery.Report{{
+			Partition: o.id(tp("t-0")), LeaderEpoch: o.partition().LeaderEpoch, Dir: soleDir(1),
+			Log: recovery.Log{End: 90, LastEpoch: 1, Epochs: []recovery.EpochStart{{}, {Epoch: 1, Start: 50}}},
+		}}})
+		o.report(2, 60, recovery.NoProof)
+		o.report(3, 40, recovery.NoProof)
+		o.leader(2)
+	})
+}
