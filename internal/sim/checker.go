@@ -91,7 +91,7 @@ func (c *checker) ledger(of part) *ledger {
 			where: map[producerSeq]model.Offset{}, last: map[model.ProducerID]model.Offset{},
 			leaderships: map[model.LeaderEpoch]*leadership{}, abandoned: map[batchID]lossCause{},
 			losses:   losses{lostTail: map[int]bool{}, reports: map[model.BrokerID]recovery.Report{}},
-			fork:     fork{stale: map[int]staleness{}, interrupted: map[model.ProducerID]bool{}},
+			fork:     fork{stale: map[int]staleness{}, interrupted: map[model.ProducerID]int64{}},
 			deletion: deletion{reached: map[int]model.Offset{}, known: map[int]model.Offset{}},
 		}
 		if c.w.cfg.Compaction {
@@ -211,7 +211,7 @@ func (c *checker) agree(h *hosted, l *ledger, from, to model.Offset, leads bool)
 		if err := l.missing(next, b.BaseOffset()); err != nil {
 			return err
 		}
-		if next = b.NextOffset(); next <= l.bare { // deleted before the fork, and back after a crash
+		if next = b.NextOffset(); next <= l.forkStart { // deleted before the fork, and back after a crash
 			return nil
 		}
 		return l.see(b, leads, c)
@@ -281,10 +281,10 @@ func (l *ledger) see(b record.Batch, mayAdd bool, c *checker) error {
 	if !mayAdd {
 		return fmt.Errorf("batch %+v is below a follower's high watermark, no leader has committed it", got)
 	}
-	if want := l.next(); got.base != want && (got.base < want || got.base > l.bare) {
+	if want := l.next(); got.base != want && (got.base < want || got.base > l.forkStart) {
 		return fmt.Errorf("batch %+v leaves a gap behind %d", got, want)
 	}
-	if n := len(l.batches); n > 0 && l.batches[n-1].epoch > got.epoch && got.base > l.bare {
+	if n := len(l.batches); n > 0 && l.batches[n-1].epoch > got.epoch && got.base > l.forkStart {
 		return fmt.Errorf("batch %+v has an older epoch than the one before, %d", got, l.batches[n-1].epoch)
 	}
 	l.batches = append(l.batches, got)
@@ -468,6 +468,9 @@ func (c *checker) elected(tp part, o, n *metadata.Partition) {
 		w.rare.hit(FlushedReplicaElected)
 	case n.Recovery == metadata.Recovering && o.Leader == model.NoBroker:
 		w.rare.hit(BestLogElected)
+		if c.ledger(tp).deletion.confirmed > 0 {
+			w.rare.hit(BestLogAfterDeletion)
+		}
 	default:
 		w.fail("LeaderFromISR: %s: %d was elected, isr %v, elr %v, last known %v", tp, n.Leader, o.ISR, o.ELR, o.LastKnownELR)
 	}
@@ -486,8 +489,8 @@ func (c *checker) acked(h *hosted, batch []byte, a partition.Appended) {
 func (c *checker) settleAcks() {
 	for _, a := range c.acks {
 		l := c.ledger(a.h.part)
-		if l.predatesFork(a.epoch) || a.next <= l.bare { // the latter: answered again, and deleted since
-			l.interrupted[a.seq.id] = true
+		if l.predatesFork(a.epoch) || a.next <= l.forkStart { // the latter: answered again, and deleted since
+			l.interrupted[a.seq.id] = c.w.now
 			continue
 		}
 		if at, ok := l.where[a.seq]; !ok || at != a.base || l.hw < a.next {
@@ -540,7 +543,7 @@ func (c *checker) deleted(tp part, before model.Offset) {
 // consumed is FetchNeverAboveHW and repeatable read.
 func (c *checker) consumed(k *consumerClient, b record.Batch) {
 	l := c.ledger(k.part)
-	if b.NextOffset() <= l.bare {
+	if b.NextOffset() <= l.forkStart {
 		return
 	}
 	if b.NextOffset() > l.hw {

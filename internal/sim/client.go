@@ -187,6 +187,8 @@ type sending struct {
 	tried bool
 	again bool // it was sent before
 	done  bool
+
+	created int64
 }
 
 func newProducer(w *World, id int, of part, acks int16, pid model.ProducerID) *producerClient {
@@ -225,7 +227,7 @@ func (p *producerClient) make() {
 		key, v := p.w.keyed(value[:])
 		b.Add(p.w.time(&p.node).UnixMilli(), key, v)
 	}
-	p.queue = append(p.queue, &sending{seq: p.seq, batch: b.Build()})
+	p.queue = append(p.queue, &sending{seq: p.seq, batch: b.Build(), created: p.w.now})
 	p.seq += int32(count)
 	p.sent++
 }
@@ -293,6 +295,7 @@ func (p *producerClient) answered(s *sending, err error, r produced) {
 		p.w.fail("producer %d: batch %d of %s: %v", p.pid, s.seq, p.tp, err)
 	}
 	for len(p.queue) > 0 && p.queue[0].done {
+		p.w.check.ledger(p.part).resumed(p.pid, p.queue[0])
 		p.queue = p.queue[1:]
 	}
 	if s.done {
@@ -308,7 +311,7 @@ func (p *producerClient) answered(s *sending, err error, r produced) {
 // many batches at once as a leader remembers, over a restart, too.
 func (p *producerClient) outOfOrder(s *sending, err error, r produced) {
 	switch {
-	case p.w.check.ledger(p.part).interrupted[p.pid]: // what came before it is lost: a client gives up
+	case p.w.check.ledger(p.part).isInterrupted(p.pid): // what came before it is lost: a client gives up
 		p.queue, p.sent = nil, p.w.cfg.Batches
 		s.done = true
 	case p.queue[0] != s || r.late || r.soon: // the answer may have been overtaken

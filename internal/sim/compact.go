@@ -172,7 +172,7 @@ func (l *ledger) missing(from, to model.Offset) error {
 	if l.table != nil {
 		return l.table.superseded(from, to)
 	}
-	if i := l.at(max(from, l.bare)); from < to && i < len(l.batches) && l.batches[i].base < to {
+	if i := l.at(max(from, l.forkStart)); from < to && i < len(l.batches) && l.batches[i].base < to {
 		return fmt.Errorf("nothing in [%d, %d), where %+v was committed", from, to, l.batches[i])
 	}
 	return nil

@@ -13,7 +13,7 @@ func TestEmptiedLogs(t *testing.T) {
 		t.Errorf("go test ./internal/sim -run TestCluster -seed=%d\n\t%v", seed, err)
 	}
 	r.run()
-	if r.rare[DeletionConfirmed] == 0 || r.rare[BestLogElected] == 0 {
+	if r.rare[BestLogAfterDeletion] == 0 {
 		t.Errorf("no deletion met a best-log election:\n%s", r.rare)
 	}
 }

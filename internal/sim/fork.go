@@ -11,10 +11,11 @@ import (
 // fork is the latest point at which a ledger abandoned its end, and continued with the log of a new leader.
 type fork struct {
 	forkEpoch model.LeaderEpoch // of that leader; 0: the ledger has never forked
-	// bare is the start of that leader's log. Below it, the ledger may have a gap, or batches that this log never had.
-	bare        model.Offset
-	stale       map[int]staleness         // by broker
-	interrupted map[model.ProducerID]bool // their sequences have a gap
+	// forkStart is the start of that leader's log. Below it, the ledger may have a gap, or batches that this log never had.
+	forkStart model.Offset
+	stale     map[int]staleness // by broker
+	// interrupted has the producers whose sequences may have a gap, with the time of their last loss.
+	interrupted map[model.ProducerID]int64
 }
 
 // staleness is what a replica still has from before the fork.
@@ -42,11 +43,23 @@ func (l *ledger) forked(h *hosted) bool {
 // mayBeAbandoned reports whether a remote segment has only epochs from before the fork.
 func (l *ledger) mayBeAbandoned(s tier.Segment) bool { return l.predatesFork(s.EpochAt(s.End - 1)) }
 
+func (l *ledger) isInterrupted(id model.ProducerID) bool {
+	_, ok := l.interrupted[id]
+	return ok
+}
+
+// resumed ends an interruption if the producer's oldest pending batch was created after the loss, and is committed.
+func (l *ledger) resumed(id model.ProducerID, oldest *sending) {
+	if _, ok := l.where[producerSeq{id, oldest.seq}]; ok && oldest.created > l.interrupted[id] {
+		delete(l.interrupted, id)
+	}
+}
+
 // mayForget reports whether a loss can have left the leader without a producer's state. It then accepts any sequence.
 // Deletion and compaction spare only its last batch, which may be the lost one.
 func (l *ledger) mayForget(id model.ProducerID) bool {
 	last, known := l.last[id]
-	return l.interrupted[id] && (!known || last < max(l.bare, l.start) || l.table != nil)
+	return l.isInterrupted(id) && (!known || last < max(l.forkStart, l.start) || l.table != nil)
 }
 
 // reconciled ends the fork for a replica that leads in epoch, or whose log that leader has accepted.
@@ -84,8 +97,9 @@ func (c *checker) replicated(h *hosted, epoch model.LeaderEpoch, a *partitionAns
 func (c *checker) maybeFork(h *hosted, l *ledger, epoch model.LeaderEpoch) {
 	elections := l.takeElections(epoch)
 	if len(elections) == 0 {
-		if l.forked(h) && h.p.LogStart() > l.hw { // where it began before the last loss
-			l.bare = max(l.bare, h.p.LogStart())
+		// A log start offset from before the fork can exceed the ledger's high watermark, which leaves a gap in the ledger.
+		if l.forked(h) && h.p.LogStart() > l.hw {
+			l.forkStart = max(l.forkStart, h.p.LogStart())
 		}
 		return
 	}
@@ -103,14 +117,14 @@ func (c *checker) maybeFork(h *hosted, l *ledger, epoch model.LeaderEpoch) {
 		c.w.logf(&h.b.node, "leads %s in epoch %d without %d committed batches from %d on", h.tp, epoch, len(lost), cut)
 		c.abandon(l, lost, cause)
 	}
-	l.forkEpoch, l.hw, l.bare = epoch, cut, c.readable(h, h.p.LogStart())
-	l.truncate(i)
+	l.forkEpoch, l.hw, l.forkStart = epoch, cut, c.readable(h, h.p.LogStart())
+	l.truncate(i, c.w.now)
 	for _, b := range c.w.brokers {
 		l.stale[b.id] = staleLog
 	}
 	for _, p := range c.w.clients.producers {
-		if p.part == l.part && l.last[p.pid] < l.bare {
-			l.interrupted[p.pid] = true
+		if p.part == l.part && l.last[p.pid] < l.forkStart {
+			l.interrupted[p.pid] = c.w.now
 		}
 	}
 	for _, k := range c.w.clients.consumers {
@@ -134,10 +148,10 @@ func (c *checker) divergence(h *hosted, l *ledger) model.Offset {
 }
 
 // truncate keeps the first n batches, and the producers and keys that they define.
-func (l *ledger) truncate(n int) {
+func (l *ledger) truncate(n int, now int64) {
 	for _, b := range slices.Backward(l.batches[n:]) {
 		if _, idempotent := l.where[producerSeq{b.id, b.seq}]; idempotent {
-			l.seqs[b.id], l.interrupted[b.id] = b.seq, true
+			l.seqs[b.id], l.interrupted[b.id] = b.seq, now
 			delete(l.where, producerSeq{b.id, b.seq})
 			delete(l.last, b.id)
 		}

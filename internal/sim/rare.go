@@ -68,6 +68,7 @@ const (
 	SavedToLostFound
 	DeletionConfirmed
 	DeletionForgotten
+	BestLogAfterDeletion
 	events
 )
 
@@ -83,7 +84,7 @@ var eventNames = [events]string{
 	"flushed-replica-elected", "below-own-high-watermark",
 	"duplicate-sent", "topic-made-again", "stray-removed", "unclean-elected", "committed-lost", "retained-by-size",
 	"retained-by-time", "leader-throttled", "follower-throttled", "compacted", "tombstone-purged", "replica-rebuilt",
-	"join-window-opened", "saved-to-lost-found", "deletion-confirmed", "deletion-forgotten",
+	"join-window-opened", "saved-to-lost-found", "deletion-confirmed", "deletion-forgotten", "best-log-after-deletion",
 }
 
 // Rare counts rare events.

@@ -42,7 +42,7 @@ func (b *broker) randomRetention(h *hosted, l tier.Leader, start model.Offset) m
 // retentionIsExact compares a plan that expires [from, to) with the ledger.
 func (c *checker) retentionIsExact(h *hosted, in tier.Leader, from, to model.Offset) {
 	l := c.ledger(h.part)
-	if l.forked(h) || from < l.bare {
+	if l.forked(h) || from < l.forkStart {
 		return
 	}
 	bytes := func(from, to model.Offset) (n int64) {

@@ -12,7 +12,7 @@ import (
 // searchTimestamp is SearchesFindTheFirst: a leader's ListOffsets by time, or for the largest timestamp, agrees with the ledger.
 func (b *broker) searchTimestamp(h *hosted) {
 	w, l, start, hw := b.w, b.w.check.ledger(h.part), h.p.LogStart(), h.p.HighWatermark()
-	if leads, _ := h.p.Leads(); !leads || l.forked(h) || start < l.bare || b.disk.failed != nil || !w.chance(10) {
+	if leads, _ := h.p.Leads(); !leads || l.forked(h) || start < l.forkStart || b.disk.failed != nil || !w.chance(10) {
 		return
 	}
 	batches := l.batches[l.at(start):l.at(max(start, hw))]
