@@ -68,6 +68,8 @@ type loader struct {
 	keepAborted bool
 	// inheritedGaps: recovery has accepted gaps above the recovery point because of isInherited.
 	inheritedGaps bool
+	// undoneStart is the log start offset before the crash if the checkpoint lags behind it, or else 0.
+	undoneStart model.Offset
 }
 
 func (ld *loader) load() error {
@@ -116,7 +118,10 @@ func (ld *loader) load() error {
 	if err := ld.loadTxnSums(); err != nil {
 		return err
 	}
-	return ld.loadCompaction()
+	if err := ld.loadCompaction(); err != nil {
+		return err
+	}
+	return ld.redoDeletion()
 }
 
 // begin makes the first segment of a log that never was.

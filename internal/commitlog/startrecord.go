@@ -22,7 +22,7 @@ const (
 	startRecordFormat = startRecordPrefix + "%d.%d.%d.%d.%d.%s"
 )
 
-// StartCause is why the log start offset last advanced. The log only stores it.
+// StartCause is why the log start offset last advanced. After a crash, Open advances the log start offset to Permitted again.
 type StartCause struct {
 	Name                        string // lower-case letters and hyphens; empty if none is recorded
 	Permitted                   model.Offset
@@ -65,7 +65,11 @@ func (ld *loader) findStartRecord(entries []vfs.Entry) {
 // settleStartRecord fits the record to the opened log. A crash can leave it ahead of a deletion.
 func (ld *loader) settleStartRecord() error {
 	r := ld.mu.startRecord
-	r.deletedBelow, r.Permitted = ld.Start(), min(r.Permitted, ld.LogStart())
+	// Segments below deletedBelow may have been restored on purpose.
+	if r.deletedBelow <= ld.Start() && ld.Start() < r.Permitted && r.Permitted <= ld.End() && !ld.o.Clean {
+		ld.undoneStart = r.Permitted
+	}
+	r.deletedBelow, r.Permitted = ld.Start(), min(r.Permitted, max(ld.LogStart(), ld.undoneStart))
 	if ld.removedStart.To > 0 {
 		r.deletedBelow = ld.removedStart.From
 	}
@@ -73,7 +77,19 @@ func (ld *loader) settleStartRecord() error {
 		ld.mu.startRecord = r
 		return nil
 	}
-	return ld.writeStartRecord(r)
+	lowered := r.Permitted < ld.mu.startRecord.Permitted
+	if err := ld.writeStartRecord(r); err != nil || !lowered {
+		return err
+	}
+	return ld.fs.SyncDir(ld.Dir()) // or redoDeletion could later hit the records that reuse those offsets
+}
+
+// redoDeletion restores a log start offset that was not checkpointed before a crash.
+func (ld *loader) redoDeletion() error {
+	if ld.undoneStart == 0 {
+		return nil
+	}
+	return ld.AdvanceStart(ld.undoneStart)
 }
 
 // writeStartRecord is called with mu held.
@@ -113,7 +129,9 @@ func (l *Log) renameMark(old, name string) (string, error) {
 // recordDeletedBelow precedes a deletion of the oldest segments, and follows a move of the local start to a lower offset.
 // The caller holds mu.
 func (l *Log) recordDeletedBelow(off model.Offset) error {
-	return l.writeStartRecord(startRecord{off, l.mu.startRecord.StartCause})
+	r := startRecord{off, l.mu.startRecord.StartCause}
+	r.Permitted = min(r.Permitted, l.End()) // a log that restarts lower syncs this before it reuses offsets
+	return l.writeStartRecord(r)
 }
 
 // StartCause returns the stored cause. It can permit less than LogStart, if a crash preceded SetStartCause.

@@ -52,6 +52,36 @@ func TestStartRecordAfterPowerLoss(t *testing.T) {
 	}
 }
 
+func TestDeletionSurvivesACrash(t *testing.T) {
+	for name, tc := range map[string]struct {
+		then func(*Log, Options)
+		want model.Offset
+	}{
+		"a crash":     {func(*Log, Options) {}, 25},
+		"two crashes": {func(_ *Log, o Options) { open(t, o) }, 25},
+		"the offsets are reused after a truncation": {func(l *Log, _ Options) {
+			must(t, l.TruncateFullyAndStartAt(20))
+			must2(l.Append(batch(20, 1, 10, 0, 10)))
+		}, 20},
+		"the offsets are reused after a loss": {func(l *Log, o Options) {
+			must(t, o.FS.Remove(l.path(30, logSuffix)))
+			must(t, vfs.WriteFile(o.FS, l.path(20, logSuffix), nil))
+			must2(open(t, o).Append(batch(20, 1, 10, 0, 10)))
+		}, 20},
+		"an operator restores a segment": {func(l *Log, o Options) {
+			must(t, o.FS.Rename(l.path(10, logSuffix)+deletedSuffix, l.path(10, logSuffix)))
+		}, 10},
+	} {
+		l, o, _ := recordedLog(t)
+		must(t, l.AdvanceStart(25))
+		must(t, l.SetStartCause(StartCause{Name: "delete-records", Permitted: 25}))
+		tc.then(l, o)
+		if got := open(t, o).LogStart(); got != tc.want {
+			t.Errorf("%s: the log starts at %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
 func TestStartRecordEndsWithADowngrade(t *testing.T) {
 	l, o, _ := recordedLog(t)
 	cause := StartCause{Name: "delete-records", Permitted: 10, AtMs: 5, RetentionMs: -1}
