@@ -161,3 +161,12 @@ func (l *lockedDirs) Close() error {
 	}
 	return errors.Join(errs...)
 }
+
+// createDir creates a directory that survives a power loss.
+func createDir(fsys vfs.FS, dir string) error {
+	if err := fsys.MkdirAll(dir); err != nil {
+		return err
+	}
+	_ = fsys.SyncDir(filepath.Dir(dir)) // the parent of a mount point may be unreadable or read-only
+	return nil
+}

@@ -206,7 +206,7 @@ func unformatted(o FormatOptions) (todo, lines []string, err error) {
 // formatDir formats one directory; first is what a new cluster begins with.
 func formatDir(o FormatOptions, dir string, voters []metadata.Voter, first *metadata.Image) error {
 	fsys := o.Config.Env.FS()
-	if err := fsys.MkdirAll(dir); err != nil {
+	if err := createDir(fsys, dir); err != nil {
 		return err
 	}
 	id := RandomUUID()

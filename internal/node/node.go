@@ -141,7 +141,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if n.locks, err = lockDirs(c); err != nil {
 		return err
 	}
-	if err := c.Env.FS().MkdirAll(c.StateDir); err != nil {
+	if err := createDir(c.Env.FS(), c.StateDir); err != nil {
 		return err
 	}
 	claimStateDir(c.Env.FS(), c.StateDir, n.id.cluster, n.o.Log)
