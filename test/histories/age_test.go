@@ -108,12 +108,21 @@ func (in *inheritance) addNodes(metadataEnd model.Offset) {
 		if n.Broker {
 			epoch := model.BrokerEpoch(metadataEnd) - model.BrokerEpoch(100*n.ID)
 			img.Brokers[meta.NodeID] = &metadata.Broker{ID: meta.NodeID, Epoch: epoch, Incarnation: node.RandomUUID(), Fenced: true,
-				Dirs:      []model.DirectoryID{meta.DirectoryID},
+				Dirs:      in.markCleanShutdown(n, epoch),
 				Endpoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: n.Host.String(), Port: virtual.BrokerPort}}}
-			in.Must(commitlog.WriteCleanShutdown(n.Disk.Files(), virtual.LogDir, epoch))
 		}
 	}
 	in.delta = metadata.NewDelta(img)
+}
+
+func (in *inheritance) markCleanShutdown(n *virtual.Node, epoch model.BrokerEpoch) (dirs []model.DirectoryID) {
+	for _, dir := range n.LogDirs() {
+		meta, _, err := commitlog.ReadMetaProperties(n.Disk.Files(), dir)
+		in.Must(err)
+		in.Must(commitlog.WriteCleanShutdown(n.Disk.Files(), dir, epoch))
+		dirs = append(dirs, meta.DirectoryID)
+	}
+	return dirs
 }
 
 // expiredLogs have no records left.

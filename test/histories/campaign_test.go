@@ -77,3 +77,14 @@ func TestShortHistory(t *testing.T) {
 		h.finish()
 	})
 }
+
+// TestShortFragileHistory deletes records that a stale replica keeps, and then destroys unflushed copies.
+func TestShortFragileHistory(t *testing.T) {
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		layout := virtual.Layout{Nodes: 7, Dedicated: true, Racks: 2, ExtraLogDirs: 1}
+		h := begin(t, plan{Layout: layout, fragile: true, random: newRandom(1)})
+		h.play(named("log-dir-move"), named("stop"), named("delete-records"), named("cancelled-reassignment"), named("crash"))
+		h.play(named("elr"), named("minimum"), named("power-loss"), named("power-loss"))
+		h.finish()
+	})
+}

@@ -9,13 +9,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/test/cluster"
 	"tidemark/test/procedures"
 	"tidemark/test/virtual"
 )
 
-// someNodes returns one node, two, or all of them.
+// someNodes returns one node, several, or all of them.
 func (h *history) someNodes(r *rand.Rand) []*virtual.Node {
+	if h.plan.fragile && r.IntN(4) > 0 { // dedicated controllers then keep deciding
+		return shuffled(r, h.Brokers)[:pick(r, 1, 2, len(h.Brokers)-1, len(h.Brokers))]
+	}
 	return shuffled(r, h.Nodes)[:pick(r, 1, 1, 1, 2, 2, len(h.Nodes))]
 }
 
@@ -69,19 +74,79 @@ func (h *history) stop(n *virtual.Node) {
 	n.Stop()
 }
 
+// stopBroker leaves a stale replica that has not crashed.
+func stopBroker(h *history, r *rand.Rand) func() {
+	n := pick(r, h.Brokers...)
+	h.stop(n)
+	return n.Start
+}
+
+// takeTurns runs two groups of brokers alternately. It leaves stale or diverged replicas online, and the eligible ones offline.
+func takeTurns(h *history, r *rand.Rand) func() {
+	brokers, size := shuffled(r, h.Brokers), 1+r.IntN(len(h.Brokers)-1)
+	offline, online := brokers[:size], brokers[size:]
+	for turn := range pick(r, 2, 2, 3, 4) {
+		if turn > 0 {
+			pick(r, deleteRecords, changeMinimum)(h, r)
+		}
+		heal := h.separate(offline, online, false)
+		h.Pass(pick(r, 0, 1500*time.Millisecond))
+		for _, n := range offline {
+			pick(r, h.stop, (*virtual.Node).Kill, (*virtual.Node).Kill)(n)
+		}
+		heal()
+		h.startLater(r, online...)()
+		h.Pass(pick(r, 3*time.Second, 12*time.Second))
+		offline, online = online, offline
+	}
+	return h.startLater(r, brokers...)
+}
+
+// delayMetadata lets a broker keep its session and its former roles.
+func delayMetadata(h *history, r *rand.Rand) func() {
+	h.Expect(cluster.CutOff)
+	n := pick(r, h.Brokers...)
+	h.Note("hold the metadata fetches of %v", n)
+	return h.Network.Hold(n.Host, isMetadataFetch).Release
+}
+
+// delayProposals delivers a leader's AlterPartition requests after their retries, or all of them late.
+func delayProposals(h *history, r *rand.Rand) func() {
+	n, proposals := pick(r, h.Brokers...), hasKey(kmsg.AlterPartition)
+	h.Note("hold AlterPartition requests of %v", n)
+	return h.Network.Hold(n.Host, pick(r, proposals, onlyFirst(proposals))).Release
+}
+
+// failLogDir spares the directory with the metadata log. The disk returns with its files.
+func failLogDir(h *history, r *rand.Rand) func() {
+	h.Expect(cluster.DiskError)
+	n := pick(r, h.Brokers...)
+	dir := pick(r, n.LogDirs()[1:]...)
+	h.explain(slices.Concat(failedDir, exit), n)
+	h.Note("break %s of %v", dir, n)
+	n.Disk.Break(dir)
+	return func() {
+		h.stop(n)
+		n.Disk.Break("")
+		n.Start()
+	}
+}
+
 func cutPower(h *history, r *rand.Rand) func() {
 	h.Expect(cluster.UnflushedFiles, `below its own high watermark`)
 	nodes := h.someNodes(r)
-	if h.plan.durability != flushed {
+	if h.plan.durability != flushed && !h.plan.fragile {
 		nodes = nodes[:1]
 	}
 	h.explain(lostWrites, nodes...)
 	if r.IntN(4) == 0 { // the clean shutdown marker must not be durable before the logs
 		h.stop(nodes[0])
 	}
-	for _, n := range nodes {
-		n.CutPower(pick(r, 0, 50, 95))
-	}
+	h.surveyAround(func() {
+		for _, n := range nodes {
+			n.CutPower(pick(r, 0, 50, 95))
+		}
+	})
 	return h.startLater(r, nodes...)
 }
 
@@ -153,8 +218,8 @@ func fillDisk(h *history, r *rand.Rand) func() {
 func flipByte(h *history, r *rand.Rand) func() {
 	h.Expect(cluster.Corruption, cluster.UnflushedFiles, `below its own high watermark`)
 	topic := pick(r, procedures.WorkloadTopics()...).Name
-	dir := replicaDir(topic, 0)
 	for _, n := range shuffled(r, h.Brokers) {
+		dir, _ := findReplica(n, topic, 0)
 		entries, _ := n.Disk.Files().List(dir) // not every broker has a replica
 		for _, e := range shuffled(r, entries) {
 			if !strings.HasSuffix(e.Name, ".log") || e.Size < 1000 {

@@ -26,14 +26,18 @@ type history struct {
 	client     *kgo.Client
 	admin      *kadm.Client
 	configurer kmsg.Requestor // receives config and feature changes
-	workload   procedures.Workload
-	bookmark   int64    // see bookmarks
-	archive    *archive // nil unless the cluster is old
+	ledger     ledger
+	workload   procedures.Workload // unless the plan is fragile
+	bookmark   int64               // see bookmarks
+	archive    *archive            // nil unless the cluster is old
 
 	awaitApplication, finishApplication func() // nil unless the plan has one
 
-	causes  []cause
-	flipped string // the topic whose replica may still be corrupt
+	rounds                  []time.Time // when each began
+	undisturbed             bool        // no fault has happened yet, and no operation is in progress
+	elrDisabled, elrChanged bool        // as requested
+	causes                  []cause
+	flipped                 string // the topic whose replica may still be corrupt
 }
 
 func newHistory(t *testing.T, p plan) *history {
@@ -46,7 +50,7 @@ func newHistory(t *testing.T, p plan) *history {
 // begin starts the cluster and the applications.
 func begin(t *testing.T, p plan) *history {
 	h := newHistory(t, p)
-	h.Note("old: %v, calm: %v, durability: %v, disk delay: %v", p.old, p.calm, p.durability, p.diskDelay)
+	h.Note("old: %v, calm: %v, fragile: %v, durability: %v, disk delay: %v", p.old, p.calm, p.fragile, p.durability, p.diskDelay)
 	if p.old {
 		h.age(newRandom(p.random.Uint64()))
 	}
@@ -54,18 +58,27 @@ func begin(t *testing.T, p plan) *history {
 		n.Disk.Slow(p.diskDelay)
 	}
 	h.Start()
+	ledgerTopics := 6
+	if !p.fragile {
+		h.startWorkload()
+		ledgerTopics = 2
+	}
+	h.startLedger(newRandom(p.random.Uint64()), ledgerTopics)
+	h.AwaitHealthy()
+	return h
+}
+
+func (h *history) startWorkload() {
 	for _, topic := range procedures.WorkloadTopics() {
 		h.createTopic(topic)
 	}
 	h.setConfig(kmsg.ConfigResourceTypeGroupConfig, procedures.ShareGroupID, "share.auto.offset.reset", new("earliest"))
-	h.workload = procedures.StartWorkload(t.Context(), h.ClientOptions())
+	h.workload = procedures.StartWorkload(h.T.Context(), h.ClientOptions())
 	h.Must(h.workload.Check(h.Await))
-	if p.application != nil {
-		h.startApplication(p.application)
+	if h.plan.application != nil {
+		h.startApplication(h.plan.application)
 	}
 	h.makeDurable()
-	h.AwaitHealthy()
-	return h
 }
 
 func (h *history) startApplication(a *chaos.Application) {
@@ -107,8 +120,12 @@ func except(err, done error) error {
 }
 
 func (h *history) createTopic(t procedures.Topic) {
-	h.Await("creating "+t.Name, func(ctx context.Context) error {
-		_, err := h.admin.CreateTopic(ctx, t.Partitions, replicationFactor, h.topicConfigs(t), t.Name)
+	h.createConfigured(t.Name, t.Partitions, replicationFactor, h.topicConfigs(t))
+}
+
+func (h *history) createConfigured(topic string, partitions int32, replicas int, configs map[string]*string) {
+	h.Await("creating "+topic, func(ctx context.Context) error {
+		_, err := h.admin.CreateTopic(ctx, partitions, int16(replicas), configs, topic)
 		return except(err, kerr.TopicAlreadyExists)
 	})
 }
@@ -146,17 +163,29 @@ func (h *history) partitions() (all []kadm.PartitionDetail) {
 // play lets the actions overlap, ends them, and requires the cluster to recover.
 func (h *history) play(round ...action) {
 	r := newRandom(h.plan.random.Uint64()) // so that a round's timing does not change the later rounds
-	h.advanceBookmarks()
+	if !h.plan.fragile {
+		h.advanceBookmarks()
+	}
+	h.rounds = append(h.rounds, time.Now())
 	var ends []func()
-	for _, a := range round {
+	for i, a := range round {
 		h.Note("--- %s", a.name)
-		if a.class != operation {
+		h.undisturbed = i == 0 && a.class == attempt && (h.plan.calm || len(h.rounds) == 1)
+		if a.class >= fault {
 			h.explain(outage)
 		}
 		if end := a.begin(h, newRandom(r.Uint64())); end != nil {
 			ends = append(ends, end)
 		}
 		h.linger(time.Duration(r.Int64N(int64(pick(r, 100*time.Millisecond, 3*time.Second, 15*time.Second, 40*time.Second)))))
+		// Replicas that take turns being offline diverge. The first end may be an operation's, which needs a working cluster.
+		if h.plan.fragile && len(ends) > 1 && r.IntN(2) == 0 {
+			early := 1 + r.IntN(len(ends)-1)
+			h.Note("--- end of one fault")
+			ends[early]()
+			ends = slices.Delete(ends, early, early+1)
+			h.Pass(pick(r, 0, time.Second, 12*time.Second))
+		}
 	}
 	h.Note("--- end of the round")
 	for _, end := range slices.Backward(ends) {
@@ -164,6 +193,15 @@ func (h *history) play(round ...action) {
 		h.Pass(pick(r, 0, 0, 2*time.Second))
 	}
 	h.awaitRecovery()
+	h.checkLedger()
+	if !h.plan.fragile {
+		h.checkApplications()
+	}
+	h.endCauses()
+	h.Note("--- recovered")
+}
+
+func (h *history) checkApplications() {
 	h.Must(h.workload.Check(h.Await))
 	h.checkBookmarks()
 	if h.awaitApplication != nil {
@@ -174,14 +212,12 @@ func (h *history) play(round ...action) {
 		h.archive.check(h)
 		h.archive.checkReplicas(h)
 	}
-	h.endCauses()
-	h.Note("--- recovered")
 }
 
 // linger lets time pass. The load costs most of the CPU time, so it is high only after and before a change.
 func (h *history) linger(d time.Duration) {
 	const busy = 2 * time.Second
-	if d > 2*busy {
+	if d > 2*busy && !h.plan.fragile {
 		h.Pass(busy)
 		h.workload.SetSparse(true)
 		h.Pass(d - 2*busy)
@@ -210,7 +246,10 @@ func (h *history) finish() {
 		h.finishApplication()
 	}
 	h.Await("the replicas differ", func(ctx context.Context) error { return h.compareReplicas(ctx, h.partitions()) })
-	h.workload.SetSparse(true)
+	if !h.plan.fragile {
+		h.workload.SetSparse(true)
+		h.T.Log(h.workload.Sent(), "records of the applications")
+	}
 	h.checkProtections()
-	h.T.Log(h.workload.Sent(), "records")
+	h.T.Log("records of the ledger:", h.ledger.counts)
 }

@@ -16,6 +16,7 @@ import (
 
 	"tidemark/internal/ops"
 	"tidemark/test/procedures"
+	"tidemark/test/virtual"
 )
 
 func rollingRestart(h *history, r *rand.Rand) func() {
@@ -40,18 +41,14 @@ func replaceDisk(h *history, r *rand.Rand) func() {
 	return nil
 }
 
-// reassign moves the applications' partitions, and some internal ones. With three brokers, it changes the preferred leaders.
+// reassign moves the clients' partitions, and some internal ones. With three brokers, it changes the preferred leaders.
 func reassign(h *history, r *rand.Rand) func() {
 	var request kadm.AlterPartitionAssignmentsReq
 	for _, p := range h.partitions() {
 		if strings.HasPrefix(p.Topic, "__") && r.IntN(4) > 0 {
 			continue
 		}
-		var replicas []int32
-		for _, n := range shuffled(r, h.Brokers)[:replicationFactor] {
-			replicas = append(replicas, n.ID)
-		}
-		request.Assign(p.Topic, p.Partition, replicas)
+		request.Assign(p.Topic, p.Partition, h.drawReplicas(r, p.Topic))
 	}
 	h.requestReassignment(request)
 	return func() {
@@ -64,6 +61,23 @@ func reassign(h *history, r *rand.Rand) func() {
 			return nil
 		})
 	}
+}
+
+// drawReplicas changes the replication factor of a fragile topic, and spans the racks that it may require.
+func (h *history) drawReplicas(r *rand.Rand, topic string) []int32 {
+	count, racks := replicationFactor, 1
+	if p := h.ledger.find(topic, 0); p != nil {
+		count, racks = p.topic.replicas, p.topic.minRacks
+	}
+	if h.plan.fragile {
+		count = max(racks, pick(r, count, h.drawReplicationFactor(r)))
+	}
+	nodes := shuffled(r, h.Brokers)
+	if racks > 1 {
+		i := slices.IndexFunc(nodes, func(n *virtual.Node) bool { return n.Rack() != nodes[0].Rack() })
+		nodes[1], nodes[i] = nodes[i], nodes[1]
+	}
+	return ids(nodes[:count])
 }
 
 func (h *history) requestReassignment(request kadm.AlterPartitionAssignmentsReq) {

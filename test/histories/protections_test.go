@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
+	"sort"
+	"strconv"
 	"time"
 
 	"tidemark/internal/controller"
@@ -18,15 +21,17 @@ import (
 // The journal events of protections, by the fault that explains them.
 var (
 	outage = []journal.Kind{journal.ShrinkProposed, journal.BrokerSuspended, journal.BrokerDegraded, journal.ShutdownForced,
-		journal.UncleanElection, journal.HandoverIncomplete, journal.ReplicaStray}
+		journal.HandoverIncomplete, journal.ReplicaStray}
 	stalledDisk = []journal.Kind{journal.DiskStalled}
 	fullDisk    = []journal.Kind{journal.DirFull, journal.MetadataDirFull, journal.DiskStalled}
 	lostWrites  = []journal.Kind{journal.UncleanLogLoss, journal.LeadershipRefused}
 	corruption  = []journal.Kind{journal.ReplicaDamaged, journal.ReplicaQuarantined, journal.ReplicaFailed}
 	exit        = []journal.Kind{journal.NodeFailed}
-	never       = []journal.Kind{journal.DirOffline, journal.RecordsLost, journal.MetadataError}
+	failedDir   = []journal.Kind{journal.DirOffline, journal.ReplicaFailed}
+	lostRecords = []journal.Kind{journal.RecordsLost, journal.UncleanElection}
+	never       = []journal.Kind{journal.MetadataError}
 
-	protections = slices.Concat(outage, stalledDisk, fullDisk, lostWrites, corruption, exit, never)
+	protections = slices.Concat(outage, stalledDisk, fullDisk, lostWrites, corruption, exit, failedDir, lostRecords, never)
 )
 
 // aftermath is how long a fault explains protections after the cluster has recovered.
@@ -36,7 +41,7 @@ const aftermath = 30 * time.Second
 type cause struct {
 	kinds       []journal.Kind
 	nodes       []*virtual.Node // nil for all
-	topic       string          // "" for all
+	topic       string          // "" for all, which explains no loss
 	from, until time.Time       // until is zero during its round
 	planned     bool            // a restart instead of a fault: its replicas fall behind, but no client may suffer
 }
@@ -47,7 +52,7 @@ func (c cause) overlaps(from, until time.Time) bool {
 
 func (c cause) explains(n *virtual.Node, e journal.Event) bool {
 	return slices.Contains(c.kinds, e.Kind) && c.overlaps(e.At, e.At) &&
-		(c.nodes == nil || slices.Contains(c.nodes, n)) && (c.topic == "" || c.topic == e.Topic)
+		(c.nodes == nil || slices.Contains(c.nodes, n)) && (c.topic == "" && !e.IsLoss() || c.topic == e.Topic)
 }
 
 // explain declares a fault that begins now, on these nodes or else on all.
@@ -60,7 +65,7 @@ func (h *history) explainInTopic(topic string, kinds []journal.Kind, nodes ...*v
 }
 
 func (h *history) explainRestart() {
-	h.causes = append(h.causes, cause{planned: true, from: time.Now()})
+	h.causes = append(h.causes, cause{planned: !h.plan.fragile, from: time.Now()})
 }
 
 func (h *history) endCauses() {
@@ -76,6 +81,33 @@ func isProtection(e journal.Event) bool {
 	return slices.Contains(protections, e.Kind)
 }
 
+var comparedReplica = regexp.MustCompile(`broker (\d+): last epoch`)
+
+// explainsComparison reports whether e is a best-log election, and enough replicas of its partition have crashed in that round.
+func (h *history) explainsComparison(e journal.Event) bool {
+	round := sort.Search(len(h.rounds), func(i int) bool { return h.rounds[i].After(e.At) }) - 1
+	if e.Kind != journal.UncleanElection || e.Reason != journal.BestLog || round < 0 {
+		return false
+	}
+	eligible := 1 // the least number of replicas in the ISR and the ELR
+	if h.plan.durability >= replicated && !h.elrChanged && h.ledger.find(e.Topic, e.Partition) == nil {
+		eligible = 2
+	}
+	for _, match := range comparedReplica.FindAllStringSubmatch(e.Detail, -1) {
+		id, _ := strconv.Atoi(match[1]) // it has only digits
+		if n := h.Nodes[id-1]; n.CrashedBetween(h.rounds[round], e.At) || h.hasDiskFault(n, e) {
+			eligible--
+		}
+	}
+	return eligible <= 0
+}
+
+// hasDiskFault reports whether the node's replica may be distrusted at the time of e even after a graceful shutdown.
+func (h *history) hasDiskFault(n *virtual.Node, e journal.Event) bool {
+	e.Kind = journal.ReplicaFailed
+	return slices.ContainsFunc(h.causes, func(c cause) bool { return c.explains(n, e) })
+}
+
 // isRebuild is never explained, because no fault lasts as long as tombstones are kept.
 func isRebuild(e journal.Event) bool { return e.Reason == string(replica.ReasonMissedTombstones) }
 
@@ -88,8 +120,8 @@ func (h *history) checkProtections() {
 			h.T.Errorf("the journal of %v is empty", n)
 		}
 		for _, e := range append(events, n.Exits()...) {
-			explained := slices.ContainsFunc(h.causes, func(c cause) bool { return c.explains(n, e) })
-			if (isProtection(e) && !explained || e.IsLoss() || isRebuild(e)) && !reported[e.Kind] {
+			explained := slices.ContainsFunc(h.causes, func(c cause) bool { return c.explains(n, e) }) || h.explainsComparison(e)
+			if (isProtection(e) && !explained || isRebuild(e)) && !reported[e.Kind] {
 				reported[e.Kind] = true
 				h.T.Errorf("no fault explains %s on %v at %s: %s-%d: %v", e.Kind, n, e.At.Format(time.StampMilli), e.Topic, e.Partition, e)
 			}

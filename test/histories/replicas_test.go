@@ -12,11 +12,23 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
 	"tidemark/internal/record"
+	"tidemark/internal/vfs"
 	"tidemark/test/virtual"
 )
 
 func replicaDir(topic string, partition int32) string {
 	return fmt.Sprintf("%s/%s-%d", virtual.LogDir, topic, partition)
+}
+
+// findReplica searches all log directories of a broker.
+func findReplica(n *virtual.Node, topic string, partition int32) (dir string, found bool) {
+	for _, logDir := range n.LogDirs() {
+		dir = fmt.Sprintf("%s/%s-%d", logDir, topic, partition)
+		if found, _ = vfs.Exists(n.Disk.Files(), dir); found { // Files has no faults
+			break
+		}
+	}
+	return dir, found
 }
 
 // storedRecord is what all replicas must agree on.
@@ -41,6 +53,9 @@ func (h *history) compareReplicas(ctx context.Context, partitions []kadm.Partiti
 		var first map[string]storedRecord
 		for i, id := range p.Replicas {
 			records, err := readReplica(h.Nodes[id-1], p, model.Offset(committed[p.Topic][p.Partition].Offset))
+			if own := h.ledger.find(p.Topic, p.Partition); own != nil { // each replica deletes its own whole segments
+				maps.DeleteFunc(records, func(_ string, r storedRecord) bool { return r.offset < own.deletionRequested })
+			}
 			switch {
 			case err != nil:
 				return fmt.Errorf("%s-%d on node %d: %w", p.Topic, p.Partition, id, err)
@@ -59,7 +74,8 @@ func readReplica(n *virtual.Node, p kadm.PartitionDetail, end model.Offset) (map
 	newest := map[string]storedRecord{}
 	var next model.Offset
 	var epoch model.LeaderEpoch
-	unread, err := commitlog.Peek(n.Disk.Files(), replicaDir(p.Topic, p.Partition), 0, func(b record.Batch) error {
+	dir, _ := findReplica(n, p.Topic, p.Partition)
+	unread, err := commitlog.Peek(n.Disk.Files(), dir, 0, func(b record.Batch) error {
 		if err := b.CheckCRC(); err != nil {
 			return fmt.Errorf("offset %d: %w", b.BaseOffset(), err)
 		}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,6 +33,8 @@ type Layout struct {
 	Nodes        int
 	Dedicated    bool          // the controllers are not brokers
 	StaticQuorum bool          // controller.quorum.voters is set
+	Racks        int           // the brokers take turns; 0 leaves broker.rack unset
+	ExtraLogDirs int           // of each broker, beside LogDir
 	Latency      time.Duration // between two hosts, one way
 	Settings     []string      // KEY=VALUE
 }
@@ -138,6 +141,9 @@ func (c *Cluster) Start() {
 
 // Pass lets virtual time pass.
 func (c *Cluster) Pass(d time.Duration) { time.Sleep(d) }
+
+// Freeze returns once all other goroutines are blocked. Nothing then happens until the caller acts or waits.
+func (c *Cluster) Freeze() { synctest.Wait() }
 
 // Await calls try once a second until it returns nil, for at most Patience.
 func (c *Cluster) Await(what string, try func(context.Context) error) {

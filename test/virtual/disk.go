@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/vfs"
 )
 
-// LogDir is every node's log directory.
+// LogDir is every node's first log directory.
 const LogDir = "/data"
 
 const diskBytes = 1 << 40
@@ -26,8 +26,8 @@ type Disk struct {
 	delay    time.Duration
 	broken   string // the directory that fails, or ""
 	full     bool
-	free     int64 // while it is full: what the node has released from its reserve
-	reserved int64 // the length of the reserve file, whose bytes are not stored
+	free     int64            // while it is full: what the node has released from its reserve
+	reserved map[string]int64 // the lengths of the reserve files, whose bytes are not stored
 
 	countdown int // changes until trigger is called
 	trigger   func()
@@ -58,7 +58,7 @@ func (d *Disk) Fill() (heal func()) {
 	return func() { d.update(func() { d.full = false }) }
 }
 
-// Break makes every operation in a directory fail with EIO.
+// Break makes every operation in a directory fail with EIO. An empty name ends that.
 func (d *Disk) Break(dir string) { d.update(func() { d.broken = dir }) }
 
 // BeforeChange calls f just before the nth write, sync or directory change from now. 0 cancels that.
@@ -68,7 +68,7 @@ func (d *Disk) erase() {
 	files := vfs.NewMem()
 	files.Now = time.Now
 	_, _ = files.MkdirAll(LogDir), files.SyncDir("/") // neither fails on an empty Mem
-	d.update(func() { d.files, d.reserved = files, 0 })
+	d.update(func() { d.files, d.reserved = files, map[string]int64{} })
 }
 
 // detach leaves the goroutines of an ended process with a copy of their own.
@@ -183,14 +183,14 @@ type reserveFile struct{ file }
 func (reserveFile) Allocate(_, _ int64) error { return nil }
 
 func (f reserveFile) Size() (size int64, _ error) {
-	f.mount.ifAttached(func(d *Disk) { size = d.reserved })
+	f.mount.ifAttached(func(d *Disk) { size = d.reserved[f.name] })
 	return size, nil
 }
 
 func (f reserveFile) Truncate(size int64) (err error) {
 	f.mount.ifAttached(func(d *Disk) {
-		if err = d.allocate(f.name, size-d.reserved); err == nil {
-			d.reserved = size
+		if err = d.allocate(f.name, size-d.reserved[f.name]); err == nil {
+			d.reserved[f.name] = size
 		}
 	})
 	return err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/config"
@@ -37,6 +38,7 @@ type Node struct {
 	process *process // nil while it is stopped
 	exit    error
 	exits   []journal.Event
+	crashes []time.Time
 }
 
 type process struct {
@@ -45,12 +47,30 @@ type process struct {
 	stop    context.CancelFunc // requests a graceful shutdown
 	serving chan struct{}
 	ended   chan struct{}
+	clean   atomic.Bool // it has completed its startup and its graceful shutdown
 }
 
 func (n *Node) String() string { return fmt.Sprint("node ", n.ID) }
 
 // Address returns host:port.
 func (n *Node) Address(port uint16) string { return netip.AddrPortFrom(n.Host, port).String() }
+
+// Rack returns broker.rack, or "".
+func (n *Node) Rack() string {
+	if !n.Broker || n.c.Layout.Racks == 0 {
+		return ""
+	}
+	return fmt.Sprint("rack-", int(n.ID)%n.c.Layout.Racks)
+}
+
+// LogDirs returns the log directories of the Layout. They share the node's Disk.
+func (n *Node) LogDirs() []string {
+	dirs := []string{LogDir}
+	for i := 0; n.Broker && i < n.c.Layout.ExtraLogDirs; i++ {
+		dirs = append(dirs, fmt.Sprint(LogDir, i+2))
+	}
+	return dirs
+}
 
 // Config returns the configuration of a new process on this machine, such as an offline tool.
 func (n *Node) Config() *config.Config {
@@ -67,9 +87,12 @@ func (n *Node) Config() *config.Config {
 		"listeners=" + strings.Join(listeners, ","),
 		"controller.listener.names=CONTROLLER",
 		n.c.quorumSetting(),
-		"log.dirs=" + LogDir,
+		"log.dirs=" + strings.Join(n.LogDirs(), ","),
 		"tidemark.http.listener=" + n.Address(HTTPPort),
 	}, "\n")
+	if n.Rack() != "" {
+		text += "\nbroker.rack=" + n.Rack()
+	}
 	c, err := config.Load(config.Source{Name: "server.properties", Text: text, Hostname: n.Host.String,
 		Overrides: slices.Concat(n.c.Layout.Settings, n.Settings)})
 	n.c.Must(err)
@@ -123,7 +146,9 @@ func (n *Node) serve(untilStop context.Context, p *process, c *config.Config) {
 			serving = nil
 			close(p.serving)
 		case <-untilStop.Done():
-			n.end(p, server.Stop())
+			err := server.Stop()
+			p.clean.Store(err == nil && serving == nil)
+			n.end(p, err)
 			return
 		case err := <-server.Failed():
 			server.Kill()
@@ -147,6 +172,9 @@ func (n *Node) end(p *process, exit error) {
 	if exit != nil {
 		n.c.Note("%v exits: %v", n, exit)
 		n.exits = append(n.exits, journal.Event{Kind: journal.NodeFailed, At: time.Now(), Detail: exit.Error()})
+	}
+	if !p.clean.Load() {
+		n.crashes = append(n.crashes, time.Now())
 	}
 	p.level.Set(math.MaxInt32)
 	p.sockets.exit()
@@ -200,6 +228,13 @@ func (n *Node) Exits() []journal.Event {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.exits)
+}
+
+// CrashedBetween reports whether a process has ended in that period without completing its startup and a graceful shutdown.
+func (n *Node) CrashedBetween(from, until time.Time) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.ContainsFunc(n.crashes, func(at time.Time) bool { return !at.Before(from) && !at.After(until) })
 }
 
 // Serving returns nil if the process is running and has completed its startup.
