@@ -136,7 +136,7 @@ func (l *Log) saveEpochsUnlocked() error {
 // syncSegments syncs what holds [from, upTo) and returns how far it got, which
 // is the log end if the active segment was among it.
 func (l *Log) syncSegments(v []*segment, from, upTo, end model.Offset) (model.Offset, error) {
-	reached := from
+	reached := max(from, v[0].base) // segments that were deleted before their flush need none
 	for i, s := range v {
 		upper := l.upperOf(v, i, end)
 		if upper <= from && !(upper == from && i == len(v)-1) {
