@@ -56,7 +56,7 @@ func deleteRecords(h *history, r *rand.Rand) func() {
 		p, start := h.ledger.find(result.Topic, result.Partition), model.Offset(request[result.Topic][result.Partition].At)
 		if result.Err == nil && !p.unclean && !h.staleReplicaMayLead(p, before[p], after[p]) {
 			h.Note("%v: the deletion below offset %d must stay", p, start)
-			p.deletionConfirmed = max(p.deletionConfirmed, start)
+			p.deletionConfirmed, p.missedDeletion = max(p.deletionConfirmed, start), after[p].Missing
 		}
 	}
 	return nil

@@ -142,12 +142,15 @@ func cutPower(h *history, r *rand.Rand) func() {
 	if r.IntN(4) == 0 { // the clean shutdown marker must not be durable before the logs
 		h.stop(nodes[0])
 	}
-	h.surveyAround(func() {
+	h.surveyAround(nodes, func() {
 		for _, n := range nodes {
 			n.CutPower(pick(r, 0, 50, 95))
 		}
 	})
-	return h.startLater(r, nodes...)
+	return func() {
+		h.surveyEligible()
+		h.startLater(r, nodes...)()
+	}
 }
 
 // partition separates one or two nodes from some or all of the others. Clients usually still reach both sides.

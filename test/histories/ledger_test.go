@@ -41,6 +41,7 @@ type ledgerPartition struct {
 	topic *ledgerTopic
 	// The log start offset must be between these.
 	deletionConfirmed, deletionRequested model.Offset
+	missedDeletion                       []model.BrokerID // outside the ISR at the last confirmation
 
 	// These cover the current round.
 	cuts    []powerCut

@@ -55,7 +55,8 @@ func (h *history) checkMissing(p *ledgerPartition, missing []entry, log *servedL
 
 // fateOf explains a committed record that the log lacks.
 func (p *ledgerPartition) fateOf(e entry, log *servedLog) fate {
-	if e.offset < p.deletionRequested {
+	startMayFall := len(p.cuts) > 0 || p.unclean // without bringing back every deleted record
+	if e.offset < log.start || e.offset < p.deletionRequested && startMayFall {
 		return deleted
 	}
 	for other := range log.records {
@@ -68,7 +69,7 @@ func (p *ledgerPartition) fateOf(e entry, log *servedLog) fate {
 		result = givenUp
 	}
 	first := slices.IndexFunc(p.cuts, func(c powerCut) bool { return c.destroys(e) })
-	if first < 0 || p.topic.flushed {
+	if first < 0 || p.topic.flushed || p.cuts[len(p.cuts)-1].eligible.has(e) {
 		return result
 	}
 	for _, c := range p.cuts[first:] {
@@ -76,25 +77,40 @@ func (p *ledgerPartition) fateOf(e entry, log *servedLog) fate {
 		switch {
 		case len(holders) == 0 && c.destroys(e):
 			return onNoDisk
-		case len(holders) > 0 && !slices.ContainsFunc(holders, func(id int32) bool { return p.mustWin(c.after[id], c.after, e) }):
+		case len(holders) > 0 && p.mayLoseElection(holders, c.after, e):
 			result = unproved
 		}
 	}
 	return result
 }
 
-// mustWin reports whether the epochs prove that a log with the record contains every log without it.
-func (p *ledgerPartition) mustWin(holder diskLog, all diskSurvey, e entry) bool {
-	for _, other := range all {
-		if !other.has(e) && !holder.provablyContains(other, p.deletionRequested) {
+// mayLoseElection reports whether some possible anchor lets all holders of a record lose. The anchor once had the record.
+func (p *ledgerPartition) mayLoseElection(holders []int32, logs diskSurvey, e entry) bool {
+	for id, anchor := range logs {
+		had := slices.ContainsFunc(p.cuts, func(c powerCut) bool { return c.before[id].has(e) })
+		wins := func(holder int32) bool { return p.mustWin(logs[holder], anchor, logs, e) }
+		if had && !anchor.has(e) && !slices.ContainsFunc(holders, wins) {
+			return true
+		}
+	}
+	return false
+}
+
+// mustWin reports whether the epochs prove that the holder extends the anchor, and no other extension has a later epoch.
+func (p *ledgerPartition) mustWin(holder, anchor diskLog, logs diskSurvey, e entry) bool {
+	for _, rival := range logs {
+		if !rival.has(e) && rival.end() > anchor.end() && rival[len(rival)-1].epoch > holder[len(holder)-1].epoch {
 			return false
 		}
 	}
-	return true
+	return holder.provablyContains(anchor, p.deletionRequested)
 }
 
 // powerCut is what the brokers had of a partition, including the page caches of those that keep their power.
-type powerCut struct{ before, after diskSurvey }
+type powerCut struct {
+	before, after diskSurvey
+	eligible      diskLog // the records of the ISR and ELR members, if the partition had no leader when the power returned
+}
 
 type diskSurvey map[int32]diskLog
 
@@ -154,7 +170,7 @@ func (l *diskLog) add(b record.Batch) error {
 }
 
 // surveyAround reads all disks immediately before and after a power cut.
-func (h *history) surveyAround(cut func()) {
+func (h *history) surveyAround(nodes []*virtual.Node, cut func()) {
 	h.Freeze()
 	before := map[*ledgerPartition]diskSurvey{}
 	for _, p := range h.ledger.partitions {
@@ -163,14 +179,32 @@ func (h *history) surveyAround(cut func()) {
 	cut()
 	h.Freeze()
 	for _, p := range h.ledger.partitions {
-		c := powerCut{before[p], h.survey(p)}
+		c := powerCut{before: before[p], after: h.survey(p)}
 		h.Note("%v: the disks had %v, and now have %v", p, c.before, c.after)
 		p.cuts = append(p.cuts, c)
 		for id, log := range c.before {
 			if c.after[id].end() < log.end() && !p.topic.flushed {
 				h.explainLoss(p.Topic)
 			}
-			p.deletionConfirmed = min(p.deletionConfirmed, checkpointedStart(h.Nodes[id-1], p))
+			// A replica that has missed the deletion may now have the longest log.
+			if n := h.Nodes[id-1]; slices.Contains(nodes, n) || slices.Contains(p.missedDeletion, model.BrokerID(id)) {
+				p.deletionConfirmed = min(p.deletionConfirmed, checkpointedStart(n, p))
+			}
+		}
+	}
+}
+
+// surveyEligible precedes the return of the power. No exception covers a record that an eligible replica has.
+func (h *history) surveyEligible() {
+	states := h.newestStates()
+	h.Freeze()
+	for p, state := range states {
+		if state.Leader != model.NoBroker {
+			continue
+		}
+		logs, last := h.survey(p), &p.cuts[len(p.cuts)-1]
+		for _, id := range slices.Concat(state.ISR, state.ELR) {
+			last.eligible = append(last.eligible, logs[int32(id)]...)
 		}
 	}
 }
@@ -256,25 +290,32 @@ func TestFateOfAMissingRecord(t *testing.T) {
 		}
 		return s
 	}
+	type cut [2]diskSurvey
 	for name, tc := range map[string]struct {
-		cuts             []powerCut
+		cuts             []cut
+		eligible         int32
 		flushed, unclean bool
 		want             fate
 	}{
-		"no copy is left":      {cuts: []powerCut{{logs("11", "11"), logs("1", "")}}, want: onNoDisk},
-		"it was flushed":       {cuts: []powerCut{{logs("11", "11"), logs("1", "")}}, flushed: true, want: violation},
-		"one copy is left":     {cuts: []powerCut{{logs("11", "11"), logs("1", "11")}}, want: violation},
-		"beside an empty log":  {cuts: []powerCut{{logs("11", "11"), logs("", "11")}}, want: violation},
-		"two cuts":             {cuts: []powerCut{{logs("11", "11"), logs("1", "11")}, {logs("1", "11"), logs("1", "1")}}, want: onNoDisk},
-		"truncated in between": {cuts: []powerCut{{logs("11", "11"), logs("1", "11")}, {logs("1", "1"), logs("1", "")}}, want: violation},
-		"a conflicting branch": {cuts: []powerCut{{logs("11", "11", "12"), logs("1", "11", "12")}}, want: unproved},
-		"an intact anchor":     {cuts: []powerCut{{logs("11", "122"), logs("11", "12")}}, want: violation},
-		"eight epochs":         {cuts: []powerCut{{logs("12345678", "12345678"), logs("1", "12345678")}}, want: violation},
-		"nine epochs":          {cuts: []powerCut{{logs("123456789", "123456789"), logs("1", "123456789")}}, want: unproved},
-		"an unclean election":  {cuts: []powerCut{{logs("11", "1"), logs("11", "1")}}, unclean: true, want: givenUp},
+		"no copy is left":      {cuts: []cut{{logs("11", "11"), logs("1", "")}}, want: onNoDisk},
+		"it was flushed":       {cuts: []cut{{logs("11", "11"), logs("1", "")}}, flushed: true, want: violation},
+		"one copy is left":     {cuts: []cut{{logs("11", "11"), logs("1", "11")}}, want: violation},
+		"beside an empty log":  {cuts: []cut{{logs("11", "11"), logs("", "11")}}, want: violation},
+		"two cuts":             {cuts: []cut{{logs("11", "11"), logs("1", "11")}, {logs("1", "11"), logs("1", "1")}}, want: onNoDisk},
+		"truncated in between": {cuts: []cut{{logs("11", "11"), logs("1", "11")}, {logs("1", "1"), logs("1", "")}}, want: violation},
+		"a conflicting branch": {cuts: []cut{{logs("11", "11", "12"), logs("1", "11", "12")}}, want: unproved},
+		"an eligible holder":   {cuts: []cut{{logs("11", "11", "12"), logs("1", "11", "12")}}, eligible: 2, want: violation},
+		"a short stale log":    {cuts: []cut{{logs("111", "111", "12"), logs("11", "111", "12")}}, want: violation},
+		"an intact anchor":     {cuts: []cut{{logs("11", "122"), logs("11", "12")}}, want: violation},
+		"eight epochs":         {cuts: []cut{{logs("12345678", "12345678"), logs("1", "12345678")}}, want: violation},
+		"nine epochs":          {cuts: []cut{{logs("123456789", "123456789"), logs("1", "123456789")}}, want: unproved},
+		"an unclean election":  {cuts: []cut{{logs("11", "1"), logs("11", "1")}}, unclean: true, want: givenUp},
 	} {
-		p := &ledgerPartition{topic: &ledgerTopic{flushed: tc.flushed}, cuts: tc.cuts, unclean: tc.unclean}
-		first := tc.cuts[0].before[1]
+		p := &ledgerPartition{topic: &ledgerTopic{flushed: tc.flushed}, unclean: tc.unclean}
+		for _, c := range tc.cuts {
+			p.cuts = append(p.cuts, powerCut{c[0], c[1], c[1][tc.eligible]})
+		}
+		first := p.cuts[0].before[1]
 		if got := p.fateOf(first[len(first)-1].entry, &servedLog{replicas: []int32{1, 2, 3}}); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
