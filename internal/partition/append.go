@@ -31,8 +31,6 @@ type Append struct {
 	Meter record.Meter
 	// Owner is charged for a new producer.
 	Owner fair.Owner
-	// FollowsRejected means that the producer's previous batch was rejected; see producer.Table.CheckSuccessor.
-	FollowsRejected bool
 }
 
 // Appended is the outcome of an append.
@@ -68,7 +66,7 @@ func (p *Partition) AppendAsLeader(payload []byte, a Append) (Appended, error) {
 // afterwards; several appends may share one.
 //
 // Errors: those of record.Validate, ErrNotLeader, ErrFencedEpoch,
-// ErrUnknownEpoch, ErrNotEnoughReplicas, those of producer.Table.Check, producer.ErrMayOvertake,
+// ErrUnknownEpoch, ErrNotEnoughReplicas, those of producer.Table.Check,
 // ErrTooManyProducers, ErrSegmentTooSmall, ErrNoSpace, ErrStorage. LogStart is valid with any of them.
 func (p *Partition) AppendBatches(payloads []byte, batches []LeaderBatch, a Append) {
 	set, now := p.settings.Load(), p.now()
@@ -295,8 +293,8 @@ func (p *Partition) admitAppend(b record.Batch, a Append) (producer.Verdict, sta
 	if errors.Is(err, producer.ErrOutOfOrderSequence) && p.cameFromSourceLocked(b) {
 		err = fmt.Errorf("%w: %w", ErrSourceProducer, err)
 	}
-	if err == nil && a.FollowsRejected {
-		err = p.mu.producers.CheckSuccessor(b)
+	if err == nil && a.Origin == producer.Client {
+		err = p.mu.firstBatches.Admit(p.mu.producers, b, p.mu.leo, p.now)
 	}
 	return v, at, err
 }

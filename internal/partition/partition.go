@@ -191,17 +191,19 @@ type Partition struct {
 		mirror     *mirroring        // nil unless local writers are rejected; written with both locks held
 		fence      string            // see MirrorRole.Fence
 		promotion  model.LeaderEpoch // see MirrorRole.PromotionEpoch
-		producers  *producer.Table
-		charge     producerCharge
-		pending    pending
-		start      startAccount
-		pe         model.PartitionEpoch      // of the last metadata, in any role
-		waited     time.Time                 // when AckTimedOut spoke last
-		repeats    map[model.BrokerID]repeat // of the followers of a leader
-		told       replicastate.Journalled   // of the followers of a leader
-		acked      recentAcks
-		newestAck  replica.Ack // its End is 0 before the first
-		consumedAt int64       // Unix seconds of the last consumer fetch from this replica as a follower
+
+		firstBatches producer.FirstBatches
+		producers    *producer.Table
+		charge       producerCharge
+		pending      pending
+		start        startAccount
+		pe           model.PartitionEpoch      // of the last metadata, in any role
+		waited       time.Time                 // when AckTimedOut spoke last
+		repeats      map[model.BrokerID]repeat // of the followers of a leader
+		told         replicastate.Journalled   // of the followers of a leader
+		acked        recentAcks
+		newestAck    replica.Ack // its End is 0 before the first
+		consumedAt   int64       // Unix seconds of the last consumer fetch from this replica as a follower
 	}
 }
 

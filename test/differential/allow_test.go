@@ -55,6 +55,9 @@ var allowList = []allowance{
 		return s.api == "Produce" && s.errorOf() && s.kafka == outOfOrder && s.ours == "19" && s.known != nil &&
 			s.known.configs[minISR] == "2"
 	}},
+	{name: "A new partition rejects a first sequence above 0 once", rare: true, covers: func(s situation) bool {
+		return s.api == "Produce" && s.errorOf() && accepts(s.kafka) && refuses(s.ours, "19") && s.some(mayOvertake)
+	}},
 	{name: "An invalid batch fails only its own partition", covers: func(s situation) bool {
 		return s.api == "Produce" && s.errorOf() && s.any(ruinous) && (!s.some(ruinous) || !accepts(s.ours)) &&
 			slices.Contains([]string{corruptMessage, transactionalID, unknownServerError}, s.kafka)

@@ -148,6 +148,15 @@ func undecodable(p sent) bool {
 	return false
 }
 
+// mayOvertake reports a batch with a sequence above 0 for a partition in which Kafka has no other records.
+func mayOvertake(p sent) bool {
+	b, ok := p.batch()
+	if !ok || p.topic == nil || p.part < 0 || int(p.part) >= len(p.topic.ends) {
+		return false
+	}
+	return b.ProducerID() >= 0 && b.BaseSequence() > 0 && p.topic.ends[p.part] <= int64(b.Count())
+}
+
 // noCodec reports a codec that doesn't exist.
 func noCodec(p sent) bool {
 	return len(p.bytes) >= record.HeaderSize && record.Batch(p.bytes).Codec() > record.Zstd

@@ -206,6 +206,9 @@ func (s *txnSide) produce(id string, pid int64, epoch int16) string {
 		Topics: []kmsg.ProduceRequestTopic{{Topic: ledger, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: index,
 			Records: b.Build()}}}}}
 	r := must[*kmsg.ProduceResponse](s.t, s.peer, req).Topics[0].Partitions[0]
+	if r.ErrorCode == kerr.NotEnoughReplicas.Code && sequence > 0 { // see producer.FirstBatches
+		r = must[*kmsg.ProduceResponse](s.t, s.peer, req).Topics[0].Partitions[0]
+	}
 	if r.ErrorCode == 0 {
 		s.next[key] = sequence + 1
 	}

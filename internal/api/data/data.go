@@ -114,7 +114,6 @@ type drain struct {
 	consumer  consumer
 	poll      consumerPoll
 	gathering gathering
-	early     earlyBatches
 	named     producedTopics // of the request at hand
 	meter     *api.Meter     // for decompressing produced batches
 

@@ -81,6 +81,9 @@ func TestDescribeProducers(t *testing.T) {
 	n := newDataNode(t, 1)
 	b := oneBatch("a", "b")
 	idempotent(b, 77, 3, 5)
+	if p := produce(t, n.dial(), 1, 0, b); p.ErrorCode != 19 { // see producer.FirstBatches
+		t.Fatal(p)
+	}
 	if p := produce(t, n.dial(), 1, 0, b); p.ErrorCode != 0 {
 		t.Fatal(p)
 	}

@@ -203,13 +203,13 @@ func (op *produced) appendAll(c *api.Call, d *drain, req *wire.ProduceRequest) (
 			}
 			how := partition.Append{
 				AcksAll: op.all, Origin: producer.Client, ZstdAllowed: c.Header.Version >= zstdVersion, Epoch: model.NoLeaderEpoch,
-				Meter: d.meter, Owner: c.Req.Conn.Owner(), FollowsRejected: d.early.observe(in, p, c.Now),
+				Meter: d.meter, Owner: c.Req.Conn.Owner(),
 			}
 			if err == nil && req.TransactionID != nil && isTransactional(in.records) {
 				transactional = append(transactional, txnBatch{topic: i, part: k, t: topic, p: p, records: in.records, how: how})
 				continue
 			}
-			if err == nil && single && !how.FollowsRejected && d.coalesce(op, topic, p, how, in.records) {
+			if err == nil && single && d.coalesce(op, topic, p, how, in.records) {
 				return true
 			}
 			appended := partition.Appended{Base: model.NoOffset, AppendTime: -1, LogStart: model.NoOffset}
