@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sort"
 	"time"
 
 	"tidemark/internal/commitlog"
@@ -46,9 +45,6 @@ func (r *Replica) Removing(p *partition.Partition, off model.Offset, why replica
 	if !ds.canKeep(p.TP()) {
 		return
 	}
-	if why == replica.ReasonUntiered {
-		off = newestWithin(p.Log(), store.Limit()/untieredShare)
-	}
 	size := p.Log().SizeBetween(off, p.Log().End())
 	if why == replica.ReasonDamaged {
 		for _, s := range p.Log().Segments() {
@@ -87,18 +83,6 @@ func (r *Replica) Removing(p *partition.Partition, off model.Offset, why replica
 	ds.cfg.Events.Emit(e)
 }
 
-// untieredShare limits the copy of an untiered log to a fraction of lost-found. The leader usually has all of its records,
-// so the copy must not displace every other item. The records that a leader can lack are the newest.
-const untieredShare = 8
-
-// newestWithin returns the offset from which a log has about size bytes, and at least one batch.
-func newestWithin(log *commitlog.Log, size int64) model.Offset {
-	start, end := log.Start(), log.End()
-	return start + model.Offset(sort.Search(int(end-start-1), func(i int) bool {
-		return log.SizeBetween(start+model.Offset(i), end) <= size
-	}))
-}
-
 // TrimPreRepair deletes the segments from before a repair that are no longer needed. It may wait for the disk.
 func (r *Replica) TrimPreRepair() {
 	err := r.P.Log().TrimPreRepair(func() bool { return r.P.CaughtUp() && r.MissingUpTo() == model.NoOffset })
@@ -121,9 +105,6 @@ func (ds *Dirs) canKeep(tp model.TopicPartition) bool {
 }
 
 func whyKept(p *partition.Partition, off, hw model.Offset, why replica.Reason) string {
-	if why == replica.ReasonUntiered {
-		return "the replica was rebuilt after tiered storage was disabled by force; the leader may have these records too"
-	}
 	switch why {
 	case replica.ReasonDamaged:
 		return fmt.Sprintf("corrupt on disk: %v; records from offset %d are fetched from the leader again", p.Log().Damages(), off)

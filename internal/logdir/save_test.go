@@ -60,19 +60,3 @@ func TestLostFoundFullOfPinnedItemsIsLogged(t *testing.T) {
 		t.Errorf("%d items, and the log has:\n%s", items(), logged.String())
 	}
 }
-
-func TestUntieredRebuildSavesTheNewestRecords(t *testing.T) {
-	r, _ := savedReplica(t, slog.New(slog.DiscardHandler))
-	for from := range model.Offset(2) {
-		fs := vfs.NewMem()
-		store, err := lostfound.Open(fs, "lost-found", untieredShare*r.P.Log().SizeBetween(from, 3))
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Dir().ds.cfg.LostFound = store
-		r.Removing(r.P, 0, replica.ReasonUntiered)
-		if items, _ := lostfound.List(fs, "lost-found"); len(items) != 1 || items[0].From != from || !items[0].Whole {
-			t.Errorf("with space for the offsets from %d: %+v", from, items)
-		}
-	}
-}

@@ -29,6 +29,5 @@ func (p *Partition) RebuildUntiered(epoch model.LeaderEpoch) error {
 		return err
 	}
 	p.caughtUp.Store(false)
-	p.removing(p.log.Start(), replica.ReasonUntiered) // the leader may lack records, and no fetch has compared the logs
 	return p.truncateFully(p.log.LogStart(), replica.ReasonUntiered)
 }

@@ -104,11 +104,12 @@ func (w *World) requestDisabling() {
 	w.alterTiering("disable tiering", ops...)
 }
 
-// overrideForDeadBroker ends a wait for one dead broker that cannot be elected, which loses no record.
+// overrideForDeadBroker ends a wait for one dead broker that cannot be elected, which loses no record. With unclean elections
+// it could: the rebuild does not save that broker's records to lost-found (docs/known-issues.md).
 func (w *World) overrideForDeadBroker(img *metadata.Image, d metadata.TierDisabling) {
 	t := img.Topics.ByName[topic]
 	awaited := d.Awaited(img, t)
-	if len(awaited) != 1 || w.now > w.cfg.Heal-w.cfg.Session {
+	if len(awaited) != 1 || w.cfg.Unclean || w.now > w.cfg.Heal-w.cfg.Session {
 		return
 	}
 	id := awaited[0]
