@@ -116,7 +116,6 @@ func (b *Broker) applyCurrent(prev, img *metadata.Image, changes []change, timer
 	if b.apply.current != self {
 		b.repairs.listGaps() // before the heartbeat that lets the replicas into the ISR
 		b.repairs.wake()
-		b.repairs.wakeSetAside()
 	}
 	b.apply.current = self
 }
@@ -410,7 +409,7 @@ func (b *Broker) assignment(h *hosted, mp *metadata.Partition, at *addresses) (f
 	if mp.Leader < 0 || mp.Leader == b.cfg.Self || h.Dir().Err() != nil || at.img.IsRecovering(h.P.TP().Topic) || h.untiered {
 		return fetcher.Assignment{}, false
 	}
-	if h.repair.writing || b.apply.deferred[h] != nil { // a deferred one stays with the fetcher of its old role
+	if b.apply.deferred[h] != nil { // a deferred one stays with the fetcher of its old role
 		return fetcher.Assignment{}, false
 	}
 	addr, outOfSync := at.of(mp.Leader), !slices.Contains(mp.ISR, b.cfg.Self)

@@ -32,8 +32,6 @@ type Fetchers interface {
 	Remove([]model.TopicPartition)
 	// Resume goes on with partitions whose disk was full.
 	Resume([]model.TopicPartition)
-	// CheckSource returns an error if the leader cannot serve the offsets [from, to).
-	CheckSource(ctx context.Context, a fetcher.Assignment, from, to model.Offset) error
 	// RangeReader reads from the replica of a topic at an address.
 	RangeReader(addr, topic string) fetcher.RangeReader
 	// Resize changes the number of loops per leader.
@@ -110,7 +108,7 @@ type Config struct {
 	Elected func(now time.Time, fromAnotherBroker bool)
 	// LogsCompared reports whether the active controller elects by best log; nil means no.
 	LogsCompared func() bool
-	// RepairsArbitrated reports whether the active controller is one that recovery.Arbitrates; nil means no.
+	// RepairsArbitrated reports recovery.Facts.Arbitrated; nil means no.
 	RepairsArbitrated func() bool
 	// ProduceLatency returns the durations of all produce requests so far; may be nil.
 	ProduceLatency func() latency.Snapshot
@@ -237,7 +235,6 @@ func (b *Broker) Start() {
 	b.tasks.Go(b.ticks)
 	b.tasks.Go(b.runDeferred)
 	b.tasks.Go(b.repairs.run)
-	b.tasks.Go(b.repairs.watchSetAside)
 	b.tasks.Go(b.proofs.run)
 	b.tasks.Go(b.copies.run)
 	b.disks.Start()

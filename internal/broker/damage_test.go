@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,16 +44,6 @@ func raw(t *testing.T, p *partition.Partition) []byte {
 		t.Fatal(err)
 	}
 	return out.Bytes()
-}
-
-// damaged is two brokers with three segments of a topic, the middle one with
-// a flipped bit at one of them.
-func damaged(t *testing.T, at model.BrokerID) (n map[model.BrokerID]*node, apply func(...metadata.Record),
-	p map[model.BrokerID]*partition.Partition, good []byte) {
-	n, apply, p, good = threeSegments(t)
-	flipBit(t, n[at], p[at], 1, 300)
-	pass(3 * time.Second)
-	return n, apply, p, good
 }
 
 func threeSegments(t *testing.T, changes ...func(*Config)) (n map[model.BrokerID]*node, apply func(...metadata.Record),
@@ -112,120 +101,20 @@ func leaves(id, leader model.BrokerID) metadata.Record {
 		TopicID: topicID("a"), Leader: &leader, ISR: []model.BrokerID{leader}, Dirs: dirs}
 }
 
-// healed checks that the replica has everything again, byte by byte, has told
-// the controller, and that the damaged bytes were kept.
+// healed checks that the replica has everything again, byte by byte, and that the damaged bytes were kept.
 func healed(t *testing.T, n *node, p *partition.Partition, good []byte) {
 	t.Helper()
 	pass(5 * time.Second)
 	if got := raw(t, p); !bytes.Equal(got, good) {
 		t.Fatalf("%d bytes, want the %d of before", len(got), len(good))
 	}
-	if s := n.take(); !strings.Contains(s, "assign 0 to 1") {
-		t.Errorf("the directory wasn't reported again: %s", s)
-	}
 	if _, _, damaged := n.Scrubbed(); damaged != 0 || p.Log().Damages() != nil {
 		t.Errorf("%d still damaged, damage %v", damaged, p.Log().Damages())
 	}
 	items, err := lostfound.List(n.fs, "state/lost-found")
-	if err != nil || len(items) != 1 || items[0].From != 10 || items[0].Reason != "damaged" {
+	if err != nil || len(items) != 1 || items[0].To-items[0].From != 1 || items[0].Reason != "damaged" {
 		t.Errorf("%v, kept %+v", err, items)
 	}
-}
-
-// A follower with a damaged segment leaves the ISR first; only then it cuts its
-// log, and fetches the segment again.
-func TestDamagedFollowerFetchesAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, apply, p, good := damaged(t, 2)
-		defer closeBoth(n)
-		if s := n[2].take(); !strings.Contains(s, "assign 0 to 100") || p[2].LogEnd() != 30 {
-			t.Fatalf("%s, log end %d", s, p[2].LogEnd())
-		}
-		if e, ok := n[2].last(journal.ReplicaDamaged); !ok || e.Reason != "scrub" {
-			t.Errorf("%+v", e)
-		}
-		apply(leaves(2, 1))
-		healed(t, n[2], p[2], good)
-		if hw := p[1].HighWatermark(); hw != 30 {
-			t.Errorf("the leader's high watermark went back to %d", hw)
-		}
-	})
-}
-
-// Its leader may lack the same records, or be about to add it to the ISR.
-func TestDamagedFollowerOutsideTheISRNeedsPermission(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, apply, p, good := threeSegments(t)
-		defer closeBoth(n)
-		var permitted atomic.Bool
-		n[2].story.assign = func(as []peer.DirAssignment) (out peer.AssignDirsResult, err error) {
-			code := peer.CodeInvalidRequest
-			if permitted.Load() {
-				code = peer.CodeNone
-			}
-			return peer.AssignDirsResult{Replicas: []peer.DirAssigned{{DirAssignment: as[0], Code: code}}}, nil
-		}
-		apply(&metadata.PartitionChangeRecord{TopicID: topicID("a"), ISR: []model.BrokerID{1}})
-		flipBit(t, n[2], p[2], 1, 300)
-		for _, accepted := range []bool{false, true} { // the metadata does not show it yet
-			permitted.Store(accepted)
-			pass(5 * time.Second)
-			if e, _ := n[2].last(journal.ReplicaQuarantined); e.Reason != "no-repair-source" || p[2].Log().Damages() == nil {
-				t.Fatalf("accepted %v: %+v", accepted, e)
-			}
-		}
-		apply(leaves(2, 1))
-		healed(t, n[2], p[2], good)
-	})
-}
-
-// The controller knew too little of the successor when it accepted the first request.
-func TestPermissionToTruncateEndsWithTheLeaderEpoch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, apply, p, _ := threeSegments(t)
-		defer closeBoth(n)
-		code := peer.CodeNone
-		n[1].story.assign = func(as []peer.DirAssignment) (out peer.AssignDirsResult, err error) {
-			out.Replicas, code = []peer.DirAssigned{{DirAssignment: as[0], Code: code}}, peer.CodeInvalidRequest
-			return out, nil
-		}
-		flipBit(t, n[1], p[1], 1, 300)
-		pass(3 * time.Second)
-		apply(leaves(1, 2))
-		pass(5 * time.Second)
-		if e, _ := n[1].last(journal.ReplicaQuarantined); e.Reason != "no-repair-source" || p[1].Log().Damages() == nil {
-			t.Errorf("the log was truncated: %+v", e)
-		}
-	})
-}
-
-func TestRejoinedReplicaLeavesAgainOnlyAboveTheMinimumISR(t *testing.T) {
-	for minISR, leaves := range map[string]bool{"1": true, "2": false} {
-		synctest.Test(t, func(t *testing.T) {
-			n, apply, _, _ := damaged(t, 2)
-			defer closeBoth(n)
-			apply(topicSet("a", "min.insync.replicas", minISR))
-			n[2].take()
-			apply(&metadata.PartitionChangeRecord{TopicID: topicID("a"), Dirs: []model.DirectoryID{dirID(1), model.DamagedDir}})
-			pass(3 * time.Second)
-			if s := n[2].take(); strings.Contains(s, "assign 0 to 100") != leaves {
-				t.Errorf("min.insync.replicas=%s: %q", minISR, s)
-			}
-		})
-	}
-}
-
-// A leader hands over, follows, and then does the same.
-func TestDamagedLeaderHandsOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, apply, p, good := damaged(t, 1)
-		defer closeBoth(n)
-		if s := n[1].take(); !strings.Contains(s, "assign 0 to 100") || p[1].LogEnd() != 30 {
-			t.Fatalf("%s, log end %d", s, p[1].LogEnd())
-		}
-		apply(leaves(1, 2))
-		healed(t, n[1], p[1], good)
-	})
 }
 
 // A damaged leader reports itself just as the last other member of the ISR goes:
@@ -258,14 +147,15 @@ func TestDamagedLeaderLeadsOnAlone(t *testing.T) {
 			return out, nil
 		}
 		flipBit(t, n[1], p[1], 1, 300)
-		pass(3 * time.Second)
+		flipBit(t, n[2], p[2], 1, 300)
+		pass(5 * time.Second)
 		n[1].apply(t, false, decided...)
 		n[1].take()
 		pass(3 * time.Second)
 		if s := n[1].take(); s != "" || n[1].role(t, tpOf("a", 0)) != "leader" || p[1].LogEnd() != 30 {
 			t.Errorf("%s, role %s, log end %d", s, n[1].role(t, tpOf("a", 0)), p[1].LogEnd())
 		}
-		if e, ok := n[1].last(journal.ReplicaQuarantined); !ok || e.Reason != "only-in-sync-replica" {
+		if e, ok := n[1].last(journal.ReplicaQuarantined); !ok || e.Reason != "no-repair-source" {
 			t.Errorf("%+v", e)
 		}
 		if f, err := p[1].Fetch(partition.Fetch{Replica: -1, Offset: 29, CurrentEpoch: -1, LastFetchedEpoch: -1,
@@ -273,31 +163,6 @@ func TestDamagedLeaderLeadsOnAlone(t *testing.T) {
 			t.Error(err)
 		} else {
 			f.Slice.Release()
-		}
-	})
-}
-
-// A controller that takes the leadership away all the same, as Apache Kafka's does,
-// has nobody to give it to. The report is taken back, so that it may be given back.
-func TestDamagedLeaderTakesItsReportBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, _, p, _ := damaged(t, 1)
-		defer closeBoth(n)
-		if s := n[1].take(); !strings.Contains(s, "assign 0 to 100") {
-			t.Fatal(s)
-		}
-		none := model.NoBroker
-		n[1].apply(t, false, &metadata.PartitionChangeRecord{TopicID: topicID("a"), Leader: &none,
-			ISR: []model.BrokerID{1}, Dirs: []model.DirectoryID{model.DamagedDir, dirID(1)}})
-		pass(3 * time.Second)
-		if s := n[1].take(); !strings.Contains(s, "assign 0 to 1") {
-			t.Fatalf("the directory wasn't reported again: %s", s)
-		}
-		n[1].apply(t, false, &metadata.PartitionChangeRecord{TopicID: topicID("a"), Leader: ptr(model.BrokerID(1)),
-			Dirs: []model.DirectoryID{dirID(1), dirID(1)}})
-		pass(3 * time.Second)
-		if s := n[1].take(); strings.Contains(s, "assign") || n[1].role(t, tpOf("a", 0)) != "leader" || p[1].LogEnd() != 30 {
-			t.Errorf("%s, role %s, log end %d", s, n[1].role(t, tpOf("a", 0)), p[1].LogEnd())
 		}
 	})
 }
@@ -322,7 +187,7 @@ func TestDamagedLastReplicaStays(t *testing.T) {
 		n.take()
 		flipBit(t, n, p, 0, 340)
 		pass(5 * time.Second)
-		if e, ok := n.last(journal.ReplicaQuarantined); !ok || e.Reason != "only-in-sync-replica" {
+		if e, ok := n.last(journal.ReplicaQuarantined); !ok || e.Reason != "no-repair-source" {
 			t.Errorf("%+v", e)
 		}
 		d := p.Log().Damages()
@@ -528,8 +393,7 @@ func TestCutWithoutLostAndFound(t *testing.T) {
 
 // A bit of the newest segment flips below the recovery point, and then the node
 // loses its power. The start finds it and cuts nothing: the replica keeps the
-// record to itself and asks to leave the ISR. When another one leads, it keeps
-// a copy, misses what it had, and fetches again.
+// record to itself until another one can supply it.
 func TestDamageFoundAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
@@ -561,17 +425,11 @@ func TestDamageFoundAtStart(t *testing.T) {
 		if d := p.Log().Damages(); len(d) != 1 || d[0].Next-d[0].After != 1 || p.LogEnd() != 20 {
 			t.Errorf("damage %v, log end %d", d, p.LogEnd())
 		}
-		if e, _ := n.last(journal.ReplicaQuarantined); e.Reason != "leaving-isr" {
+		if e, _ := n.last(journal.ReplicaQuarantined); e.Reason != "no-repair-source" {
 			t.Errorf("%+v", e)
 		}
 		if items, err := lostfound.List(after, "state/lost-found"); err != nil || len(items) > 0 {
 			t.Fatalf("kept %v (%v)", items, err)
-		}
-		n.apply(t, false, leaves(1, 2))
-		pass(time.Second / 2)
-		items, err := lostfound.List(after, "state/lost-found")
-		if missing, ok := n.MissingUpTo(tpOf("a", 0)); err != nil || len(items) != 1 || p.LogEnd() != 0 || !ok {
-			t.Errorf("kept %v (%v), log end %d, misses %d %t", items, err, p.LogEnd(), missing, ok)
 		}
 	})
 }

@@ -25,12 +25,6 @@ func (b *Broker) disksConfig() logdir.Config {
 func (b *Broker) dirFailed(id model.DirectoryID, tps []model.TopicPartition) {
 	b.wakeDeferred()
 	b.cfg.Fetchers.Remove(tps)
-	for _, tp := range tps { // a repair that cannot finish must not keep the other replicas waiting for their turn
-		h := b.set.Load().find(tp)
-		if _, mp, ok := b.Image().Partition(tp); ok && h != nil && mp.Dir(b.cfg.Self) == model.DamagedDir {
-			b.reportLost(h)
-		}
-	}
 	if b.cfg.DirFailed != nil {
 		b.cfg.DirFailed(id, b.disks.Online())
 	}
@@ -191,7 +185,7 @@ func (b *Broker) Replicas() []*Replica { return b.disks.Replicas() }
 func (b *Broker) Scrubbed() (bytes, damages int64, replicas int) {
 	bytes, damages = b.disks.Scrubbed()
 	for _, h := range b.set.Load().sorted {
-		if _, damaged := h.Defects().Unreadable(); damaged || h.repair.is((*recovery.Repair).Truncated) {
+		if _, damaged := h.Defects().Unreadable(); damaged {
 			replicas++
 		}
 	}

@@ -73,10 +73,6 @@ func (s *story) Resize(n int) error {
 	return nil
 }
 
-func (s *story) CheckSource(context.Context, fetcher.Assignment, model.Offset, model.Offset) error {
-	return nil
-}
-
 func (s *story) Close() {}
 
 func (s *story) Emit(e journal.Event) {

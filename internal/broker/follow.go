@@ -145,9 +145,6 @@ func mapRole(err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, partition.ErrRestore) {
-		return fmt.Errorf("%w: %w", fetcher.ErrRetry, err)
-	}
 	if errors.Is(err, partition.ErrNoSpace) {
 		return fmt.Errorf("%w: %w", fetcher.ErrNoSpace, err)
 	}

@@ -74,15 +74,12 @@ func (b *Broker) host(r *logdir.Replica, mp *metadata.Partition, img *metadata.I
 	h.recovery = recovery.Open(recovery.Startup{
 		Self: b.cfg.Self, CleanShutdown: b.startedClean(), FlushedOnAck: b.proofs.listed(h), MissingUpTo: h.MissingUpTo(),
 	})
-	repairing := r.P.Log().HasPreRepair() && mp.Dir(b.cfg.Self) == model.DamagedDir
+	repairing := r.P.Log().HasPreRepair() && mp.Dir(b.cfg.Self) == model.DamagedDir // before an upgrade
 	if h.lacksRecords() && (!repairing || b.incomplete(h).MustWithdraw(mp, b.startedClean())) {
 		b.tellLoss(h, mp)
 	}
-	if repairing {
-		if tail, lacks := r.Defects().Of(recovery.LostTail); lacks {
-			h.repair.update(func(m *recovery.Repair) { m.Resume(tail) })
-			b.journalRepair(h, mp, recovery.Refetching, "resuming the repair after a restart")
-		}
+	if r.P.Log().HasPreRepair() {
+		b.tasks.Go(func() { b.trimSetAside(h) })
 	}
 	// A replica that failed while it was opened was unknown to replicaFailed.
 	if r.P.Failure() != nil && r.Dir().Err() == nil && !b.reportLost(h) {

@@ -69,12 +69,9 @@ func TestLegacyReplicaIsRepaired(t *testing.T) {
 		good := raw(t, leader)
 		flipBit(t, n[2], follower, 0, int64(len(good)/2))
 		pass(3 * time.Second)
-		if d := follower.Log().Damages(); len(d) != 1 || d[0].After != 10 || d[0].Next != 20 {
+		if d := n[2].RepairProgress(follower.TP()).Defect; d.From != 10 || d.To != 20 {
 			t.Errorf("the scrubber found %v", d)
 		}
-		n[1].apply(t, false, leaves(2, 1))
-		n[2].apply(t, false, leaves(2, 1))
-		pass(5 * time.Second)
 		if !bytes.Equal(raw(t, follower), good) || follower.Log().Damages() != nil {
 			t.Errorf("not repaired: %v", follower.Log().Damages())
 		}

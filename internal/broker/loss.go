@@ -3,7 +3,6 @@ package broker
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
@@ -88,17 +87,17 @@ func (b *Broker) caughtUp(h *hosted) {
 // and somebody else leads: then no clean election can choose it before a leader
 // has taken it back into the ISR.
 func (b *Broker) leftISR(h *hosted, mp *metadata.Partition) {
-	if h.lacksRecords() && !h.repair.is((*recovery.Repair).Truncated) && b.incomplete(h).Replaced(mp) {
+	if h.lacksRecords() && b.incomplete(h).Replaced(mp) {
 		b.recovered(h, "out-of-isr")
 	}
 }
 
 // recovered takes up that nothing is missing any more, and tells the controller where the replica is.
 func (b *Broker) recovered(h *hosted, why string) {
-	missing, end := model.NoOffset, h.P.LogEnd()
+	missing := model.NoOffset
 	b.updateRepair(h, func(r *recovery.Repair) {
 		missing = h.ClearMissing()
-		r.Recovered(end >= missing, time.Now())
+		r.Recovered()
 	})
 	if missing == model.NoOffset {
 		return

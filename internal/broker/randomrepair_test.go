@@ -20,7 +20,6 @@ import (
 	"tidemark/internal/partition"
 	"tidemark/internal/producer"
 	"tidemark/internal/record"
-	"tidemark/internal/recovery"
 	"tidemark/internal/vfs"
 	"tidemark/test/level"
 )
@@ -47,7 +46,7 @@ func TestRandomRepairs(t *testing.T) {
 		reached["seeds"]++
 	}
 	t.Log(reached)
-	if reached["seeds"] >= 4 && (reached[string(recovery.Refetching)] == 0 || reached["acknowledged"] == 0) {
+	if reached["seeds"] >= 4 && (reached[string(journal.ReplicaRecovered)] == 0 || reached["acknowledged"] == 0) {
 		t.Error("the histories repaired or acknowledged nothing")
 	}
 }
@@ -71,7 +70,7 @@ type repairHistory struct {
 type repairTopic struct {
 	tp       model.TopicPartition
 	factor   int
-	minISR   int  // guarded by world.mu
+	minISR   int
 	compact  bool // at first; the policy may change
 	shrunk   bool // a reassignment has removed a replica since the last step; guarded by world.mu
 	lastAck  model.Offset
@@ -95,9 +94,6 @@ func (j repairJournal) Emit(e journal.Event) {
 	switch e.Kind {
 	case journal.ReplicaQuarantined:
 		j.c.count(e.Reason)
-		if e.Detail == recovery.Refetching.Describe() {
-			j.c.checkRefetching(tpOf(e.Topic, 0), j.id)
-		}
 	case journal.ReplicaDamaged, journal.ReplicaRecovered, journal.RecordsLost, journal.LogReset:
 		j.c.count(string(e.Kind))
 	case journal.ReplicaFailed, journal.DirOffline:
@@ -307,7 +303,7 @@ func (c *repairHistory) reassign(dice *rand.Rand, t *repairTopic) {
 	c.ask(&controller.AlterPartitionReassignments{AllowRFChange: true, Partitions: []controller.Reassign{{Partition: t.tp, Replicas: to}}})
 }
 
-// disturbRepair strikes in the short time between the check of the source and the end of the refetch.
+// disturbRepair strikes while a repair is copying.
 func (c *repairHistory) disturbRepair(dice *rand.Rand) {
 	t := pick(dice, c.topics)
 	m := c.machines[pick(dice, c.state(t).Replicas)]
@@ -317,18 +313,20 @@ func (c *repairHistory) disturbRepair(dice *rand.Rand) {
 		return
 	}
 	h.Suspect(h.P, at, partition.SuspectRead)
-	for i := 0; i < 1000 && !h.repair.is((*recovery.Repair).Truncated); i++ {
-		c.advance(2 * time.Millisecond)
+	for i := 0; i < 20 && !h.P.Log().Patching(); i++ {
+		c.advance(time.Millisecond)
 	}
 	leader := c.machines[c.state(t).Leader]
 	switch n := dice.IntN(6); {
 	case leader == nil || leader.life == nil:
 	case n == 5:
 		c.advance(time.Duration(dice.IntN(20)) * time.Millisecond)
-		c.cutPower(t, m)
+		c.cutPower(m, dice.IntN(100))
 	case n == 4:
-		c.advance(time.Duration(dice.IntN(20)) * time.Millisecond)
-		c.stallRepair(t, m)
+		c.logf("broker %d cannot fetch", m.id)
+		m.isolated.Store(true)
+		c.advance(5 * time.Second)
+		m.isolated.Store(false)
 	case n == 0:
 		c.corruptAt(dice, t, leader, at, dice.IntN(2) == 0)
 	case n == 1:
@@ -340,39 +338,17 @@ func (c *repairHistory) disturbRepair(dice *rand.Rand) {
 	}
 }
 
-// cutPower makes a refetching replica lose all that it has not synced. The broker's other replicas lose nothing, because they
-// may be the last in their ISRs.
-func (c *repairHistory) cutPower(t *repairTopic, m *machine) {
-	if h := c.replica(t, m.id); h == nil || !h.repair.is((*recovery.Repair).Truncated) {
-		return
-	}
-	for _, other := range c.topics {
-		if h := c.replica(other, m.id); h != nil && other != t {
+// cutPower loses unflushed writes. A replica is flushed first unless another in-sync one is running and intact.
+func (c *repairHistory) cutPower(m *machine, survivingPercent int) {
+	for _, t := range c.topics {
+		spare := func(id model.BrokerID) bool { return id != m.id && c.isIntact(t, id) }
+		if h := c.replica(t, m.id); h != nil && !slices.ContainsFunc(c.state(t).ISR, spare) {
 			c.noError(h.P.Log().Flush(h.P.LogEnd()))
 		}
 	}
 	c.logf("broker %d loses power", m.id)
 	c.count("power loss")
-	c.kill(m, 0)
-}
-
-// stallRepair cuts a refetching replica off from its leader, for long enough that it takes back its own segments.
-func (c *repairHistory) stallRepair(t *repairTopic, m *machine) {
-	h := c.replica(t, m.id)
-	if h == nil || !h.repair.is((*recovery.Repair).Truncated) {
-		return
-	}
-	c.logf("broker %d cannot fetch", m.id)
-	m.isolated.Store(true)
-	defer m.isolated.Store(false)
-	c.advance(5 * time.Second)
-	for last := model.NoOffset; (t.compact || c.intact) && h.P.LogEnd() < h.MissingUpTo() && h.P.LogEnd() != last; {
-		last = h.P.LogEnd() // after a partial restore, the stall is reported anew
-		c.advance(35 * time.Second)
-	}
-	if c.intact && c.replica(t, m.id) == h {
-		c.checkTakenBack(t, m.id, h)
-	}
+	c.kill(m, survivingPercent)
 }
 
 // corrupt returns the offset that it has chosen, or NoOffset.
@@ -401,6 +377,9 @@ func (c *repairHistory) corruptAt(dice *rand.Rand, t *repairTopic, m *machine, a
 		i := checksummedFrom + dice.IntN(len(s.Batch)-checksummedFrom)
 		c.logf("%s on %d: byte %d of offset %d flips, false alarm: %t", t.tp.Topic, m.id, i, s.BaseOffset(), falseAlarm)
 		c.overwrite(m.fs, s.file, s.position+i, s.Batch[i]^4)
+		if !falseAlarm && dice.IntN(3) == 0 { // the checksum is lost too
+			c.overwrite(m.fs, s.file, s.position+checksummedFrom-1, s.Batch[checksummedFrom-1]^4)
+		}
 		if falseAlarm {
 			_, err := h.P.Log().Verify(s.BaseOffset())
 			c.noError(err)
@@ -423,7 +402,7 @@ func (c *repairHistory) overwrite(fs vfs.FS, name string, position int, b byte) 
 	c.noError(f.Sync())
 }
 
-// removeSegment takes a segment from between two others while its broker is down.
+// removeSegment takes a closed segment other than the oldest while its broker is down.
 func (c *repairHistory) removeSegment(dice *rand.Rand, t *repairTopic, m *machine) {
 	h := c.prepareFault(t, m)
 	if h == nil {
@@ -454,11 +433,11 @@ func (c *repairHistory) prepareFault(t *repairTopic, m *machine) *hosted {
 		return nil
 	}
 	c.checkCopies(t)
-	c.checkRepaired(t, m, h)
-	for id := range c.machines { // the fault may leave any of them with a last copy, which cutPower must not destroy
-		if h := c.replica(t, id); h != nil && h.P.Log().Flush(h.P.LogEnd()) != nil {
-			return nil
-		}
+	if c.isIntact(t, m.id) && !h.repair.progress().Finished.IsZero() { // before the next repair replaces the result
+		c.checkRecords(t, m.id, h.P.Log())
+	}
+	if h.P.Log().Flush(h.P.LogEnd()) != nil {
+		return nil
 	}
 	m.n.Checkpoint()
 	return h

@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,27 +11,29 @@ import (
 	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/partition"
 	"tidemark/internal/recovery"
 )
 
 // recovery.Repair decides what happens to a replica that lacks records. This file gives it the facts and performs its steps.
 
+// copiesMax bounds the concurrent copies. Each has a goroutine, and connections to the other replicas.
+const copiesMax = 4
+
 // repairs runs the state machines, on one goroutine.
 type repairs struct {
-	b         *Broker
-	kick      chan struct{}
-	truncated chan struct{}                        // wakes watchSetAside
-	gaps      atomic.Pointer[[]recovery.ListedGap] // see StartGaps
-	checks    atomic.Pointer[recovery.FileChecks]  // see FileChecks
-	listing   sync.Mutex                           // keeps an older list from overwriting gaps
+	b       *Broker
+	kick    chan struct{}
+	slots   chan struct{}                        // holds a token for each running copy
+	gaps    atomic.Pointer[[]recovery.ListedGap] // see StartGaps
+	checks  atomic.Pointer[recovery.FileChecks]  // see FileChecks
+	listing sync.Mutex                           // keeps an older list from overwriting gaps
 }
 
 // replicaRepair is one replica's state machine. Fetchers update it too, so apply cannot guard it.
 type replicaRepair struct {
 	sync.Mutex
 	machine *recovery.Repair // nil until the replica has had a defect
-	// writing keeps the replica from fetching while repairs.restore appends. Unlike machine, it is guarded by apply.
-	writing bool
 }
 
 // update runs change under the lock.
@@ -68,7 +71,7 @@ func (b *Broker) RepairProgress(tp model.TopicPartition) recovery.Progress {
 }
 
 func newRepairs(b *Broker) *repairs {
-	return &repairs{b: b, kick: make(chan struct{}, 1), truncated: make(chan struct{}, 1)}
+	return &repairs{b: b, kick: make(chan struct{}, 1), slots: make(chan struct{}, copiesMax)}
 }
 
 func (r *repairs) wake() {
@@ -119,65 +122,48 @@ func (h *hosted) needsRepair() bool {
 
 // reconcile performs the next step of a replica's repair. It holds apply, so that the replica keeps its role meanwhile.
 func (b *Broker) reconcile(h *hosted) {
-	next, found := h.Defects().NextToRepair()
-	fits := found && next.Peers == recovery.PeerHas && h.HasSpaceFor(next) // may wait for the disk
 	b.apply.Lock()
 	defer b.apply.Unlock()
 	mp, ok := b.appliedState(h)
 	if _, epoch := h.P.Leads(); !ok || h.Dir().Err() != nil || epoch != mp.LeaderEpoch && mp.Leader != b.cfg.Self {
 		return
 	}
-	facts, before := b.repairFacts(h, mp, fits), h.repair.progress().State
-	var want recovery.Want
+	facts := b.repairFacts(h, mp)
+	var step recovery.Step
+	var before, after recovery.State
 	b.updateRepair(h, func(r *recovery.Repair) {
-		if want = r.Next(facts, time.Now()); want.Step == recovery.Withdraw {
+		before = r.Progress().State
+		if step = r.Next(facts, time.Now()); step == recovery.Yield {
 			b.dirq.forget(idOf(h.P))
 			b.dirq.put(idOf(h.P), model.DamagedDir)
 		}
+		after = r.Progress().State
 	})
-	switch state := h.repair.progress().State; state {
-	case before:
-	case "":
-		h.ReportCorruption() // retention or a diverged log may have removed it
-	default:
-		b.journalRepair(h, mp, state, state.Describe())
+	if after != before {
+		h.ReportCorruption() // retention or a diverged log may also have removed it
+		b.journalRepair(h, after, after.Describe())
 	}
-	switch want.Step {
-	case recovery.CheckSource:
-		b.checkSource(h, mp, want)
-	case recovery.Truncate:
-		b.truncateForRepair(h, mp, want.From)
-	case recovery.Restore:
-		b.repairs.wakeSetAside()
-	case recovery.Finish:
-		b.recovered(h, "caught-up")
-		b.updateLogReport(h, mp)
-		b.announceLogReports()
+	switch step {
+	case recovery.Copy:
+		b.tasks.Go(func() { b.copyMissing(h) })
 	case recovery.Concede:
 		h.P.ConcedeStartGap()
 		perform(h.P)
 	}
 }
 
-func (b *Broker) repairFacts(h *hosted, mp *metadata.Partition, fits bool) recovery.Facts {
-	log := h.P.Log()
-	f := recovery.Facts{Self: b.cfg.Self, Image: b.Image(), Topic: h.P.TopicID(), Partition: mp,
-		MinISR:  b.resolve(b.Image(), h.P.TP()).minISR,
-		Defects: h.Defects(), Fits: fits, LogEnd: h.P.LogEnd(), Compaction: log.Compaction(), CaughtUp: h.P.CaughtUp(),
-		SetAside: log.HasPreRepair()}
-	switch {
-	case b.cfg.RepairsArbitrated != nil && b.cfg.RepairsArbitrated():
-		f.Controller = recovery.Arbitrates
-	case b.incomplete(h).LogsCompared:
-		f.Controller = recovery.ChecksSource
-	}
-	switch accepted, pending := b.dirq.outcome(idOf(h.P)); {
-	case pending:
-		f.Withdrawal = recovery.Pending
-	case accepted == model.DamagedDir:
-		f.Withdrawal = recovery.Accepted
-	}
-	return f
+// appliedState returns the partition's metadata, if h is online and has the role in it. The caller holds apply.
+func (b *Broker) appliedState(h *hosted) (*metadata.Partition, bool) {
+	_, mp, ok := b.Image().PartitionByID(idOf(h.P))
+	return mp, ok && !b.apply.closed && b.apply.hosted[h.P.TP()] == h && b.apply.deferred[h] == nil && h.P.Failure() == nil
+}
+
+func (b *Broker) repairFacts(h *hosted, mp *metadata.Partition) recovery.Facts {
+	accepted, pending := b.dirq.outcome(idOf(h.P))
+	return recovery.Facts{Self: b.cfg.Self, Image: b.Image(), Topic: h.P.TopicID(), Partition: mp,
+		MinISR:     b.resolve(b.Image(), h.P.TP()).minISR,
+		Arbitrated: b.cfg.RepairsArbitrated != nil && b.cfg.RepairsArbitrated(), YieldRejected: !pending && accepted != model.DamagedDir,
+		Defects: h.Defects(), LogEnd: h.P.LogEnd(), SetAsideEnd: h.P.Log().PreRepairEnd()}
 }
 
 // updateRepair changes a replica's state machine, and reports the directory that results. Both happen under one lock, so
@@ -204,43 +190,55 @@ func (h *hosted) isReportedLost() bool {
 	return h.lacksRecords() || h.failed.Load() || h.repair.is(func(r *recovery.Repair) bool { return r.Dir(own) != own })
 }
 
-func (b *Broker) journalRepair(h *hosted, mp *metadata.Partition, state recovery.State, detail string) {
+func (b *Broker) journalRepair(h *hosted, state recovery.State, detail string) {
+	_, mp, ok := b.Image().PartitionByID(idOf(h.P))
+	if !ok || state == "" {
+		return
+	}
 	e := b.event(journal.ReplicaQuarantined, h.P.TP(), string(state), detail)
 	e.Leader, e.LeaderEpoch, e.PartitionEpoch, e.OldISR = mp.Leader, mp.LeaderEpoch, mp.PartitionEpoch, mp.ISR
 	e.LogEnd, e.HighWatermark, e.Dir = h.P.LogEnd(), h.P.HighWatermark(), h.Dir().Path
 	b.cfg.Events.Emit(e)
 }
 
-func (b *Broker) checkSource(h *hosted, mp *metadata.Partition, want recovery.Want) {
-	a, reachable := b.assignment(h, mp, b.addressesIn(b.Image()))
-	b.tasks.Go(func() {
-		err := fmt.Errorf("the replica is not fetching from broker %d", mp.Leader)
-		if reachable {
-			err = b.cfg.Fetchers.CheckSource(b.ctx, a, max(want.From, h.P.LogStart()), want.To)
-		}
-		if err != nil && b.ctx.Err() == nil && h.repair.progress().State != recovery.NoSource {
-			b.cfg.Log.Warn("the leader cannot serve the records for a repair", "partition", h.P.TP().String(), "leader", mp.Leader,
-				"error", err)
-		}
-		h.repair.update(func(r *recovery.Repair) { r.SourceChecked(err == nil, time.Now()) })
-		b.repairs.wake()
-	})
+// copyMissing performs a recovery.Copy step.
+func (b *Broker) copyMissing(h *hosted) {
+	select {
+	case b.repairs.slots <- struct{}{}:
+		defer func() { <-b.repairs.slots }()
+	case <-b.ctx.Done():
+		return
+	}
+	began, before := time.Now(), h.repair.progress()
+	err := b.withSources(h, h.P.Repair)
+	obstacle := partition.RepairObstacle(err)
+	d := before.Defect
+	_, remains := h.Defects().Find(func(o recovery.Defect) bool { return o.Kind == d.Kind && o.From == d.From && o.To == d.To })
+	switch {
+	case err == nil && remains: // a new leader has yet to show that it has the oldest records
+		obstacle = recovery.Refetching
+	case err == nil:
+		e := b.event(journal.ReplicaRecovered, h.P.TP(), "repaired", fmt.Sprintf("offsets %d to %d", d.From, d.To-1))
+		e.Offset, e.LogEnd, e.HighWatermark = d.From, h.P.LogEnd(), h.P.HighWatermark()
+		b.cfg.Events.Emit(e)
+	case obstacle != before.State && b.ctx.Err() == nil:
+		b.journalRepair(h, obstacle, strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
+	h.repair.update(func(r *recovery.Repair) { r.Copied(obstacle, time.Since(began), time.Now()) })
+	b.repairs.wake()
 }
 
-// truncateForRepair is for a replica that no election can choose. The caller holds apply.
-func (b *Broker) truncateForRepair(h *hosted, mp *metadata.Partition, from model.Offset) {
-	tp := h.P.TP()
-	h.ReportCorruption()
-	b.cfg.Fetchers.Remove([]model.TopicPartition{tp}) // invariant 3
-	h.SetMissing(h.P.HighWatermark())                 // invariant 5
-	err := h.P.Refetch(mp.LeaderEpoch, from)
-	perform(h.P)
-	if err != nil {
-		b.cfg.Events.Emit(b.event(journal.ReplicaFailed, tp, "refetch", err.Error()))
-		b.updateRepair(h, func(r *recovery.Repair) { r.Recovered(false, time.Now()) })
+// trimSetAside deletes the segments that a repair by release 0.5 or 0.6 has truncated, as the replica catches up.
+func (b *Broker) trimSetAside(h *hosted) {
+	for h.P.Log().HasPreRepair() {
+		select {
+		case <-b.ctx.Done():
+			return
+		case <-time.After(recovery.Tick):
+		}
+		if b.loaded.Load() && b.set.Load().find(h.P.TP()) != h || h.P.Failure() != nil {
+			return
+		}
+		h.TrimPreRepair()
 	}
-	h.ReportCorruption() // so that new corruption at the same offsets is reported again
-	b.startFetchers(b.Image(), h)
-	b.repairs.wake() // to list the replica's defects again
-	b.repairs.wakeSetAside()
 }

@@ -19,7 +19,7 @@ import (
 
 // The invariants of TestRandomRepairs.
 
-// checkChange: a replica withdraws only if the ISR keeps its minimum, and no other live one has withdrawn.
+// checkChange: no replica leaves the ISR for a repair.
 func (c *repairHistory) checkChange(before, after *metadata.Image) {
 	for _, t := range c.topics {
 		_, old, existed := before.Partition(t.tp)
@@ -28,20 +28,9 @@ func (c *repairHistory) checkChange(before, after *metadata.Image) {
 			continue
 		}
 		t.shrunk = t.shrunk || slices.ContainsFunc(old.Replicas, func(id model.BrokerID) bool { return !slices.Contains(p.Replicas, id) })
-		withdrawn := slices.DeleteFunc(slices.Clone(p.Replicas), func(id model.BrokerID) bool {
-			return p.Dir(id) != model.DamagedDir || after.Brokers[id].Fenced
-		})
-		c.logf("%s: leader %d in epoch %d, replicas %v, ISR %v, withdrawn %v",
-			t.tp.Topic, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, withdrawn)
-		for _, id := range withdrawn {
-			if old.Dir(id) != model.DamagedDir && (len(p.ISR) < t.minISR || len(withdrawn) > 1) {
-				c.t.Errorf("%s: %v have withdrawn, which leaves the ISR %v", t.tp, withdrawn, p.ISR)
-			}
-		}
-		for _, id := range old.ISR { // only a repair shortens a log in these histories
-			if p.Dir(id) == model.LostDir && len(p.ISR) < t.minISR {
-				c.t.Errorf("%s: broker %d has reported a loss, which leaves the ISR %v", t.tp, id, p.ISR)
-			}
+		c.logf("%s: leader %d in epoch %d, replicas %v, ISR %v", t.tp.Topic, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR)
+		if slices.Contains(p.Dirs, model.DamagedDir) {
+			c.t.Errorf("%s: a replica has withdrawn, which leaves the ISR %v", t.tp, p.ISR)
 		}
 		if p.Leader != old.Leader {
 			c.count("leader changed")
@@ -49,23 +38,6 @@ func (c *repairHistory) checkChange(before, after *metadata.Image) {
 		if len(old.Removing) > 0 && len(p.Removing) == 0 {
 			c.count("reassigned")
 		}
-	}
-}
-
-// checkRefetching: a truncated replica does not count for the minimum, and no election can choose it.
-func (c *repairHistory) checkRefetching(tp model.TopicPartition, id model.BrokerID) {
-	if _, p, _ := c.image().Partition(tp); slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) {
-		c.t.Errorf("%s: broker %d truncates its log with the ISR %v and the ELR %v", tp, id, p.ISR, p.ELR)
-	}
-}
-
-// checkTakenBack: after a false alarm, a replica that cannot fetch has its records again. A compacted log may instead report
-// a stall; see docs/known-issues.md.
-func (c *repairHistory) checkTakenBack(t *repairTopic, id model.BrokerID, h *hosted) {
-	whole, state := h.P.LogEnd() >= h.MissingUpTo(), h.repair.progress().State
-	c.count(fmt.Sprintf("stall(compacted=%t,taken-back=%t)", t.compact, whole))
-	if !whole && (!t.compact || state != recovery.Stalled) {
-		c.t.Errorf("%s on broker %d is %q at offset %d of %d", t.tp, id, state, h.P.LogEnd(), h.MissingUpTo())
 	}
 }
 
@@ -98,27 +70,23 @@ func storedBatches(fs vfs.FS, dir string) iter.Seq[storedBatch] {
 	}
 }
 
-// storedKeys returns the keys that have an intact copy on a replica's disk, including the segments that are set aside.
-func (c *repairHistory) storedKeys(t *repairTopic) map[string]bool {
-	keys := map[string]bool{}
-	var scan func(fs vfs.FS, dir string)
-	scan = func(fs vfs.FS, dir string) {
-		for b := range storedBatches(fs, dir) {
-			for r, err := range b.Records(1 << 20) {
-				c.noError(err)
-				keys[string(r.Key)] = true
-			}
-		}
-		names, _ := fs.Names(dir)
-		for _, name := range names {
-			if strings.HasPrefix(name, "before-") {
-				scan(fs, path.Join(dir, name))
-			}
+// liveBatches yields the intact batches in the logs of all replicas. A file that is set aside does not count.
+func (c *repairHistory) liveBatches(t *repairTopic) (all []storedBatch) {
+	for _, id := range c.state(t).Replicas {
+		for _, dir := range []string{"d1/", "d2/"} {
+			all = slices.AppendSeq(all, storedBatches(c.machines[id].fs, dir+t.tp.String()))
 		}
 	}
-	for _, id := range c.state(t).Replicas {
-		scan(c.machines[id].fs, "d1/"+t.tp.String())
-		scan(c.machines[id].fs, "d2/"+t.tp.String())
+	return all
+}
+
+func (c *repairHistory) storedKeys(t *repairTopic) map[string]bool {
+	keys := map[string]bool{}
+	for _, b := range c.liveBatches(t) {
+		for r, err := range b.Records(1 << 20) {
+			c.noError(err)
+			keys[string(r.Key)] = true
+		}
 	}
 	return keys
 }
@@ -141,7 +109,7 @@ func (c *repairHistory) forgetDestroyed(t *repairTopic) {
 
 const scrubPassMax = 35 * time.Second
 
-// finish ends the faults, and follows the advice of explain for waiting repairs.
+// finish ends the faults, and waits for the repairs.
 func (c *repairHistory) finish() {
 	c.logf("the faults end")
 	c.mu.Lock()
@@ -158,44 +126,12 @@ func (c *repairHistory) finish() {
 			if waited > 5*time.Minute {
 				c.t.Fatalf("%s: %s", t.tp, c.unsettled(t))
 			}
-			c.followAdvice(t)
 			c.advance(5 * time.Second)
 		}
 		c.checkCopies(t)
 		for _, id := range c.state(t).ISR {
-			if h := c.replica(t, id); len(h.Defects()) == 0 {
-				c.checkRecords(t, id, h.P.Log())
-			} else {
-				c.count("left damaged")
-			}
+			c.checkRecords(t, id, c.replica(t, id).P.Log())
 		}
-	}
-}
-
-func (c *repairHistory) followAdvice(t *repairTopic) {
-	for _, id := range c.state(t).Replicas {
-		m, h := c.machines[id], c.replica(t, id)
-		// A leader keeps former segments with other leader epochs until it follows; see docs/known-issues.md.
-		keeps := h != nil && id == c.state(t).Leader && h.P.Log().HasPreRepair() && len(h.Defects()) == 0
-		if keeps {
-			c.count("leader keeps segments")
-		}
-		if keeps || m.n.RepairProgress(t.tp).State == recovery.BackingOff {
-			c.logf("broker %d restarts", id)
-			c.stop(m)
-			c.boot(m)
-			c.advance(scrubPassMax) // it has forgotten the corruption
-		}
-	}
-	needed := func(id model.BrokerID) bool {
-		return c.machines[id].n.RepairProgress(t.tp).State == recovery.NeededInISR
-	}
-	if slices.ContainsFunc(c.state(t).Replicas, needed) {
-		c.logf("%s gets min.insync.replicas=1", t.tp.Topic)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		t.minISR = 1
-		c.commit([]metadata.Record{topicSet(t.tp.Topic, "min.insync.replicas", "1")})
 	}
 }
 
@@ -205,19 +141,19 @@ func (c *repairHistory) unsettled(t *repairTopic) string {
 	complete, hopeless, pending, states := 0, 0, 0, ""
 	for _, id := range p.Replicas {
 		h := c.replica(t, id)
-		if h == nil || p.Leader == model.NoBroker {
+		if h == nil || p.Leader == model.NoBroker || c.replica(t, p.Leader) == nil {
 			return fmt.Sprintf("no leader, or no replica on broker %d: %+v", id, p)
 		}
 		state, defects := h.repair.progress().State, h.Defects()
 		states += fmt.Sprintf("\nbroker %d: %q, log end %d, defects %v, failure %v", id, state, h.P.LogEnd(), defects, h.P.Failure())
 		switch {
 		case !slices.Contains(p.ISR, id):
-			if !c.mayStayOut(t, p, id, h) {
+			if unreadable, _ := c.replica(t, p.Leader).Defects().Unreadable(); h.P.LogEnd() >= unreadable.To {
 				pending++
 			}
-		case len(defects) == 0 && state == "" && !h.P.Log().HasPreRepair():
+		case len(defects) == 0 && state == "":
 			complete++
-		case state == recovery.NoSource, state == recovery.OnlyReplica, state == recovery.OtherRepair:
+		case state == recovery.NoSource && !c.intact && (t.compact || c.isLostEverywhere(t, h.P.Log())):
 			if _, reported := defects.Find(recovery.Defect.Reported); reported {
 				hopeless++
 			}
@@ -229,37 +165,50 @@ func (c *repairHistory) unsettled(t *repairTopic) string {
 	return fmt.Sprintf("leader %d, ISR %v%s", p.Leader, p.ISR, states)
 }
 
-// mayStayOut: a replica stays out of the ISR only if it needs an offset that its leader cannot serve. If it is being
-// repaired, it must report that.
-func (c *repairHistory) mayStayOut(t *repairTopic, p *metadata.Partition, id model.BrokerID, h *hosted) bool {
-	leader := c.machines[p.Leader].n.set.Load().find(h.P.TP())
-	if leader == nil {
+// isLostEverywhere reports whether each damaged segment lacks an offset that no replica has.
+func (c *repairHistory) isLostEverywhere(t *repairTopic, log *commitlog.Log) bool {
+	live, lost := c.liveBatches(t), map[model.Offset]bool{}
+	for _, d := range log.Damages() {
+		for at := d.After; at < d.Next; at++ {
+			has := func(b storedBatch) bool { return b.BaseOffset() <= at && at < b.NextOffset() }
+			lost[d.Segment] = lost[d.Segment] || !slices.ContainsFunc(live, has)
+		}
+	}
+	return !slices.Contains(slices.Collect(maps.Values(lost)), false)
+}
+
+// isIntact reports whether a replica is running, has all acknowledged records, and has no corruption, even unknown.
+func (c *repairHistory) isIntact(t *repairTopic, id model.BrokerID) bool {
+	h := c.replica(t, id)
+	if h == nil || len(h.Defects()) > 0 || h.P.HighWatermark() <= t.lastAck {
 		return false
 	}
-	unreadable, _ := leader.Defects().Unreadable()
-	mayStall := !c.intact || t.compact // see docs/known-issues.md
-	return h.P.LogEnd() < unreadable.To && (p.Dir(id) != model.DamagedDir || mayStall && h.repair.progress().State == recovery.Stalled)
-}
-
-// checkRepaired checks the result of a repair before the next one replaces it.
-func (c *repairHistory) checkRepaired(t *repairTopic, m *machine, h *hosted) {
-	if h.repair.progress().Finished.IsZero() || len(h.Defects()) > 0 || h.P.HighWatermark() <= t.lastAck {
-		return
-	}
 	corrupt := h.P.Log().Size()
-	for b := range storedBatches(m.fs, h.P.Log().Dir()) {
+	for b := range storedBatches(c.machines[id].fs, h.P.Log().Dir()) {
 		corrupt -= int64(len(b.Batch))
 	}
-	if corrupt == 0 {
-		c.checkRecords(t, m.id, h.P.Log())
-	}
+	return corrupt == 0
 }
 
-// checkRecords: a replica without a defect has every live key, no deleted one, all commit markers, and hides the aborted ones.
+// checkRecords: a replica has every live key, no deleted one, all commit markers, and hides the aborted ones. A damaged one is
+// checked from its last defect on, because that may hold any earlier key's tombstone or marker.
 func (c *repairHistory) checkRecords(t *repairTopic, id model.BrokerID, log *commitlog.Log) {
 	c.count("compared")
 	visible, open := map[string]bool{}, map[model.ProducerID]string{}
-	c.noError(log.Batches(log.Start(), func(b record.Batch) error {
+	from := log.Start()
+	for _, d := range log.Damages() {
+		from = d.Next
+		c.count(fmt.Sprintf("left damaged(compacted=%t)", t.compact))
+	}
+	expected := maps.Clone(t.live)
+	for _, b := range c.liveBatches(t) {
+		for r := range b.Records(1 << 20) {
+			if r.Offset < from && from > log.Start() {
+				delete(expected, string(r.Key))
+			}
+		}
+	}
+	c.noError(log.Batches(from, func(b record.Batch) error {
 		slice, aborted, err := log.ReadCommitted(b.BaseOffset(), log.End(), len(b), true)
 		slice.Release()
 		c.noError(err)
@@ -277,7 +226,7 @@ func (c *repairHistory) checkRecords(t *repairTopic, id model.BrokerID, log *com
 		}
 		return b.CheckCRC()
 	}))
-	for key := range t.live {
+	for key := range expected {
 		if !visible[key] {
 			c.t.Errorf("%s on broker %d lacks %s", t.tp, id, key)
 		}
@@ -286,6 +235,9 @@ func (c *repairHistory) checkRecords(t *repairTopic, id model.BrokerID, log *com
 		if t.live[key] || t.deleted[key] {
 			c.t.Errorf("%s on broker %d lacks the commit marker of %s", t.tp, id, key)
 		}
+	}
+	if p := c.replica(t, id).P; log.Damages() == nil && len(open) == 0 && p.HighWatermark() == p.LogEnd() && p.LastStable() < p.LogEnd() {
+		c.t.Errorf("%s on broker %d keeps the finished transaction at offset %d open", t.tp, id, p.LastStable())
 	}
 	for key := range visible {
 		if visible[key] && (t.deleted[key] || t.aborted[key]) {

@@ -33,7 +33,7 @@ func (b *Broker) withSources(h *hosted, patch func(partition.RepairOptions) erro
 			s.reader, s.err = b.cfg.Fetchers.RangeReader(addr, h.P.TP().Topic), nil
 			defer s.reader.Close()
 		}
-		o.Sources = append(o.Sources, partition.Source{Broker: id, Read: s.read})
+		o.Sources = append(o.Sources, partition.Source{Broker: id, InSync: slices.Contains(mp.ISR, id), Read: s.read})
 	}
 	h.ReportCorruption()
 	err := patch(o)

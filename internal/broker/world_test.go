@@ -199,6 +199,7 @@ func (w *world) boot(m *machine) {
 	features := controller.SupportedFeatures()
 	if w.reports {
 		features[recovery.Feature] = metadata.VersionRange{Min: 1, Max: 1}
+		features[recovery.RepairFeature] = metadata.VersionRange{Min: 1, Max: 1}
 	}
 	for {
 		resp := w.ask(&controller.RegisterBroker{
@@ -353,6 +354,14 @@ func (c *wire) ReplicaFetch(ctx context.Context, r peer.ReplicaFetch, out *peer.
 		return err
 	}
 	return c.travel()
+}
+
+func (c *wire) ReadRange(ctx context.Context, self model.BrokerID, r model.RangeRead) (model.RangeData, error) {
+	if err := c.travel(); err != nil {
+		return model.RangeData{}, err
+	}
+	data, err := c.cable.ReadRange(ctx, self, r)
+	return data, errors.Join(err, c.travel())
 }
 
 func (c *wire) ListOffsets(_ context.Context, _ model.BrokerID, queries []peer.OffsetQuery,

@@ -24,14 +24,6 @@ func (d Damage) String() string {
 		d.After, d.Next, d.Segment, d.Position, d.Err)
 }
 
-// RefetchFrom returns where a repair truncates the log: at the corrupt segment, or after one that only lacks what follows.
-func (d Damage) RefetchFrom() model.Offset {
-	if d.Position == d.End {
-		return d.After
-	}
-	return d.Segment
-}
-
 func unreadable(off model.Offset, d *Damage) error {
 	return fmt.Errorf("read at %d: records [%d, %d): %w", off, d.After, d.Next, ErrDamaged)
 }

@@ -30,7 +30,7 @@
 //     segment that a reader holds doesn't change, offsets and the log end don't
 //     either, and it leaves no new gap between segments. Until the new files are
 //     durable under their .swap names nothing else has happened; from then on
-//     the originals are as good as gone (replace).
+//     the originals are as good as gone (replace). A Patch replaces segments in the same way.
 //  7. After a failed write or sync the log takes no more writes, and the
 //     operation is never tried again (ErrIO).
 //  8. With tiered storage, LogStart <= Start. Local retention passes a segment only
@@ -60,7 +60,7 @@
 //	tidemark.damaged          text: the base offsets of the segments that Open verifies (damagerecord.go)
 //	tidemark.repair.N.deleted     batches that a Patch has copied (patchstaging.go)
 //	before-rebuild/           the previous segments while the replica is rebuilt (oldlog.go)
-//	before-repair-END/        the segments that a repair has truncated, until they are refetched (prerepair.go)
+//	before-repair-END/        the segments that release 0.5 or 0.6 has truncated, until they are refetched (prerepair.go)
 //	*.deleted *.cleaned *.swap *.tmp   on their way; finished or removed by Open
 //
 // The newest index entries of the segment being written are on the heap. They reach

@@ -188,13 +188,11 @@ func TestEmptyFirstSegment(t *testing.T) {
 
 func TestKillAfterTruncationIntoAGapKeepsLaterSegments(t *testing.T) {
 	for name, c := range map[string]struct {
-		kept     []model.Offset
-		disposal Disposal
-		next     model.Offset
+		kept []model.Offset
+		next model.Offset
 	}{
-		"after a batch":            {[]model.Offset{0}, Discard, 15},
-		"before the first batch":   {nil, Discard, math.MaxInt32 + 5},
-		"with a replacing segment": {nil, KeepForRepair, math.MaxInt32 + 5},
+		"after a batch":          {[]model.Offset{0}, 15},
+		"before the first batch": {nil, math.MaxInt32 + 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := memOptions(newMem(t))
@@ -203,7 +201,7 @@ func TestKillAfterTruncationIntoAGapKeepsLaterSegments(t *testing.T) {
 			for _, at := range append(c.kept, 20) {
 				must2(l.Append(batch(at, 0, 1, 0, 10)))
 			}
-			must2(l.Truncate(10, c.disposal))
+			must2(l.TruncateTo(10))
 			must(t, l.Roll()) // an empty segment is closed only by an offset that it cannot index
 			must2(l.Append(batch(c.next, 0, 1, 0, 10)))
 			must(t, l.Close(false))

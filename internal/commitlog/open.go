@@ -182,7 +182,7 @@ func (ld *loader) tidy() error {
 			if err := ld.syncMovedSegments(e.Name); err != nil {
 				return err
 			}
-			if err := ld.loadPreRepair(e.Name, nil); err != nil {
+			if err := ld.loadPreRepair(e.Name); err != nil {
 				return err
 			}
 			continue

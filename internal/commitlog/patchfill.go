@@ -59,20 +59,27 @@ func (f *Fill) Complete() bool { return f.next >= f.to }
 // Add takes the next batch of another replica, whose checksum the caller has verified. With SameChecksums it ignores
 // a batch that this log did not have. Errors: ErrUnproven, ErrFull, ErrIO.
 func (f *Fill) Add(b record.Batch) error {
-	base := b.BaseOffset()
-	if base < f.end || b.LastOffset() < base || b.NextOffset() > f.to {
-		return fmt.Errorf("batch [%d, %d] is outside [%d, %d): %w", base, b.LastOffset(), f.end, f.to, ErrUnproven)
+	if err := f.checkOffsets(b); err != nil {
+		return err
 	}
 	if f.proof == SameChecksums {
 		return f.addIfSame(b)
 	}
-	if base > f.next || IsCompacted(b) || f.next < f.p.l.Compaction().Cleaned {
+	base := b.BaseOffset()
+	if base > f.next || model.Offset(b.Count()) != b.NextOffset()-base || f.next < f.p.l.Compaction().Cleaned {
 		return fmt.Errorf("offset %d is compacted or missing: %w", f.next, ErrUnproven)
 	}
 	if !f.hasEpochOf(b) {
 		return fmt.Errorf("offset %d has leader epoch %d instead of %d: %w", base, b.LeaderEpoch(), f.p.l.EpochAt(base), ErrUnproven)
 	}
 	return f.stage(b)
+}
+
+func (f *Fill) checkOffsets(b record.Batch) error {
+	if base := b.BaseOffset(); base < f.end || b.LastOffset() < base || b.NextOffset() > f.to {
+		return fmt.Errorf("batch [%d, %d] is outside [%d, %d): %w", base, b.LastOffset(), f.end, f.to, ErrUnproven)
+	}
+	return nil
 }
 
 // hasEpochOf applies log matching: two logs with the same leader epoch at an offset have the same record there.

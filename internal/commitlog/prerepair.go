@@ -7,14 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"tidemark/internal/model"
-	"tidemark/internal/vfs"
 )
 
-// A repair truncates intact records along with the corrupt ones, and its leader may turn out to lack them. So the segments
-// move to a subdirectory, with a copy of the leader epochs, and each stays until the log has its offsets again.
+// A repair by release 0.5 or 0.6 truncates the log, and moves the segments to a subdirectory with a copy of the leader epochs.
+// After an upgrade the replica catches up like any other, and each segment stays until the log has its offsets again.
 
 // preRepairPrefix and the former log end offset name that subdirectory. A repair that interrupts another has its own.
 const preRepairPrefix = "before-repair-"
@@ -23,9 +21,7 @@ const preRepairPrefix = "before-repair-"
 type preRepairSegment struct {
 	dir        string // relative to the log's
 	base, next model.Offset
-	epochs     []EpochEntry             // of the log that it was part of
-	former     *formerLog               // nil if unknown
-	resume     atomic.Pointer[resumeAt] // where the last search ended
+	epochs     []EpochEntry // of the log that it was part of
 }
 
 // file returns the path of one of its files, relative to the log's directory.
@@ -33,33 +29,8 @@ func (s *preRepairSegment) file(suffix string) string {
 	return filepath.Join(s.dir, segmentFile(s.base, suffix))
 }
 
-// prepareRepair creates the subdirectory, and returns the function that moves segments there.
-func (l *Log) prepareRepair() (move func([]*segment) error, err error) {
-	name := preRepairPrefix + strconv.FormatInt(int64(l.End()), 10)
-	for slices.ContainsFunc(l.preRepairSegments(), func(s *preRepairSegment) bool { return s.dir == name }) {
-		name = preRepairPrefix + "0" + name[len(preRepairPrefix):] // the same offset under another name
-	}
-	dir, former := l.file(name), l.describeFormer()
-	if err := l.fs.MkdirAll(dir); err != nil {
-		return nil, err
-	}
-	if err := vfs.WriteFileAtomic(l.fs, filepath.Join(dir, epochFileName), EncodeEpochs(l.epochs.entries())); err != nil {
-		return nil, err
-	}
-	if err := l.fs.SyncDir(l.Dir()); err != nil {
-		return nil, err
-	}
-	return func(segments []*segment) error {
-		l.o.Log.Info("keeping the truncated segments until they are refetched", "dir", dir)
-		if err := l.moveSegments(segments, dir); err != nil {
-			return err
-		}
-		return l.loadPreRepair(name, former)
-	}, nil
-}
-
 // loadPreRepair lists the segments in a subdirectory, if it is one of a repair.
-func (l *Log) loadPreRepair(dir string, former *formerLog) error {
+func (l *Log) loadPreRepair(dir string) error {
 	digits, ok := strings.CutPrefix(dir, preRepairPrefix)
 	end, err := strconv.ParseInt(digits, 10, 64)
 	if !ok || err != nil {
@@ -77,7 +48,7 @@ func (l *Log) loadPreRepair(dir string, former *formerLog) error {
 	next := model.Offset(end)
 	for _, name := range slices.Backward(names) {
 		if base, suffix, ok := parseSegmentName(name); ok && suffix == logSuffix {
-			found = append(found, &preRepairSegment{dir: dir, base: base, next: next, epochs: epochs.entries(), former: former})
+			found = append(found, &preRepairSegment{dir: dir, base: base, next: next, epochs: epochs.entries()})
 			next = base
 		}
 	}
@@ -112,7 +83,7 @@ func (l *Log) PreRepairEnd() (end model.Offset) {
 // If caughtUp returns true, it deletes the others too. A segment stays while the log is corrupt at one of its offsets.
 // Errors are those of Flush and Verify.
 func (l *Log) TrimPreRepair(caughtUp func() bool) error {
-	cuts := l.cuts.Load() // first, because another repair outdates all that follows
+	cuts := l.cuts.Load() // first, because a truncation outdates all that follows
 	all := caughtUp()
 	end := l.End()
 	var replaced []*preRepairSegment
@@ -175,17 +146,17 @@ func (l *Log) isCorruptAt(s *preRepairSegment) bool {
 }
 
 func (l *Log) removePreRepair(replaced []*preRepairSegment) error {
-	dirs := map[string]*formerLog{}
+	dirs := map[string]bool{}
 	for _, s := range replaced {
-		dirs[s.dir] = s.former
+		dirs[s.dir] = true
 		for _, suffix := range segmentSuffixes {
 			if err := removeIfThere(l.fs, l.file(s.file(suffix))); err != nil {
 				return err
 			}
 		}
 	}
-	for dir, former := range dirs {
-		if err := l.loadPreRepair(dir, former); err != nil {
+	for dir := range dirs {
+		if err := l.loadPreRepair(dir); err != nil {
 			return err
 		}
 	}

@@ -67,7 +67,7 @@ func TestShortenedSegmentIsKnownAtEveryStartup(t *testing.T) {
 func TestShortenedSegmentIsForgotten(t *testing.T) {
 	for name, end := range map[string]func(*Log){
 		"refetched with a gap": func(l *Log) {
-			must2(l.Truncate(l.Damages()[0].RefetchFrom(), KeepForRepair))
+			must2(l.TruncateTo(l.Damages()[0].After))
 			must2(l.Append(batch(30, 0, 10, 0, 10)))
 		},
 		"restored after compaction": func(l *Log) { must(t, writePlain(l.fs, l.path(10, logSuffix), batch(19, 0, 1, 0, 10))) },

@@ -94,7 +94,7 @@ func (l *Log) switchTo(group, cleaned []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	v := l.segments()
-	i := floorSegment(v, group[0].base)
+	i := max(floorSegment(v, cleaned[0].base), 0) // a patch can begin before the first segment
 	l.cuts.Add(1)
 	l.setSegments(slices.Replace(slices.Clone(v), i, i+len(group), cleaned...))
 	for _, g := range group {

@@ -33,29 +33,22 @@ type Disposal uint8
 // The disposals.
 const (
 	Discard        Disposal = iota
-	KeepForRepair           // in before-repair-END/, each until TrimPreRepair finds it refetched
 	KeepForRebuild          // in before-rebuild/, all until RemoveOldLog
 )
 
 // disposer returns the function that takes the segments out of the log's directory.
-func (l *Log) disposer(d Disposal) (func([]*segment) error, error) {
-	switch d {
-	case KeepForRepair:
-		return l.prepareRepair()
-	case KeepForRebuild:
-		return l.setAside, nil
+func (l *Log) disposer(d Disposal) func([]*segment) error {
+	if d == KeepForRebuild {
+		return l.setAside
 	}
-	return l.deleteSegments, nil
+	return l.deleteSegments
 }
 
 // TruncateTo removes every record at or above off. A batch that off splits
 // goes as a whole, so End may end up below off. Epochs that begin at or after
 // off are forgotten even if there was nothing to cut (KAFKA-10706). The cut is
 // durable when it returns: bytes written later can't mix with old ones.
-func (l *Log) TruncateTo(off model.Offset) (TruncateInfo, error) { return l.Truncate(off, Discard) }
-
-// Truncate is TruncateTo with a choice of Disposal.
-func (l *Log) Truncate(off model.Offset, d Disposal) (TruncateInfo, error) {
+func (l *Log) TruncateTo(off model.Offset) (TruncateInfo, error) {
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
 	l.mu.Lock()
@@ -77,16 +70,13 @@ func (l *Log) Truncate(off model.Offset, d Disposal) (TruncateInfo, error) {
 	if err := l.truncateKept(off); err != nil {
 		return TruncateInfo{}, l.fail(err)
 	}
-	remove, err := l.disposer(d)
-	if err != nil {
-		return TruncateInfo{}, l.fail(err)
-	}
+	var err error
 	// A leader whose log was emptied, or begins further down than ours, sends us below
 	// our own start: there is nothing in front of the cut to keep.
 	if off < l.segments()[0].base || off < l.Start() {
-		err = l.restartAt(off, remove)
+		err = l.restartAt(off, l.deleteSegments)
 	} else {
-		err = l.truncateAt(off, remove, d != Discard)
+		err = l.truncateAt(off)
 	}
 	if err != nil {
 		return TruncateInfo{}, l.fail(err)
@@ -146,11 +136,7 @@ func (l *Log) Restart(off model.Offset, d Disposal) error {
 	if off >= l.End() && d == Discard {
 		return l.fail(l.skipTo(off))
 	}
-	remove, err := l.disposer(d)
-	if err != nil {
-		return l.fail(err)
-	}
-	return l.fail(l.restartAt(off, remove))
+	return l.fail(l.restartAt(off, l.disposer(d)))
 }
 
 // publish replaces what readers see after a truncation. Only then may files
@@ -176,8 +162,7 @@ func (l *Log) restartAt(off model.Offset, remove func([]*segment) error) error {
 
 // truncateAt removes whole segments from the end, makes that durable, and then cuts
 // the segment that is left: a crash at any point leaves a log without a hole.
-// With replace, a segment of which nothing is left is removed too, and gets a new file.
-func (l *Log) truncateAt(off model.Offset, remove func([]*segment) error, replace bool) error {
+func (l *Log) truncateAt(off model.Offset) error {
 	v := l.segments()
 	keep := floorSegment(v, off)
 	s := v[keep]
@@ -191,12 +176,6 @@ func (l *Log) truncateAt(off model.Offset, remove func([]*segment) error, replac
 		return err
 	}
 	gone := v[keep+1:]
-	if replace = replace && cut.pos == 0; replace {
-		gone, r = v[keep:], newSegment(&l.env, s.base, l.now())
-		r.mem.Store(&memIndex{})
-		r.setTail(int64(cut.next-s.base), 0)
-		r.endsInGap = cut.next > s.base
-	}
 	l.publish(append(slices.Clone(v[:keep]), r), l.Start(), cut.next)
 	l.epochs.truncateFromEnd(cut.next)
 	l.lowerRemoteEnd(cut.next)
@@ -204,7 +183,7 @@ func (l *Log) truncateAt(off model.Offset, remove func([]*segment) error, replac
 		d.cut.Store(0)
 	}
 	s.cut.Store(cut.pos)
-	if err := remove(gone); err != nil {
+	if err := l.deleteSegments(gone); err != nil {
 		return err
 	}
 	dropped, err := l.dropSnapshots(cut.next+1, math.MaxInt64)
@@ -217,12 +196,7 @@ func (l *Log) truncateAt(off model.Offset, remove func([]*segment) error, replac
 		}
 	}
 	s.retire() // slices of it still read up to the cut; a scrub must not write its indexes any more
-	if !replace {
-		err = r.truncateFile(cut)
-	} else if err = r.create(); err == nil {
-		err = l.fs.SyncDir(l.Dir())
-	}
-	if err != nil {
+	if err := r.truncateFile(cut); err != nil {
 		return err
 	}
 	if err := l.unlistTruncated(); err != nil {

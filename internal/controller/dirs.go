@@ -17,7 +17,7 @@ import (
 //
 // A damaged replica has all that was committed, and only wants to hand over. It
 // stays where it is if nobody could take over: a leader that refuses a few records
-// is better than none, or than one that lacks more. It truncates its log once the
+// is better than none, or than one that lacks more. Up to 0.6, it truncates its log once the
 // assignment is accepted, so the leader must have those records.
 func (c *Core) decideAssignDirs(t *step, r *AssignReplicasToDirs) *AssignReplicasToDirsResponse {
 	b := t.img.Brokers[r.Broker]
@@ -69,14 +69,15 @@ func (c *Core) assignDir(t *step, b *metadata.Broker, a DirAssignment) Code {
 	return OK
 }
 
-// admitRepair reports whether id may leave the ISR for a repair. A leader that has to wait for its turn, or for a larger ISR,
-// stays in the ISR and only hands over to a replica that can serve more.
+// admitRepair reports whether id may leave the ISR for a repair that truncates, as in releases 0.5 and 0.6. Any other leader
+// stays in the ISR, and only hands over to a replica that can serve more.
 func (t *step) admitRepair(ch *change, el eligibility, id model.BrokerID) bool {
 	if !ch.ensureRepairSource(el, id) {
 		return false
 	}
 	after := ch.afterWithdrawal(el, id)
-	if after.enoughInSync() && !recovery.OtherRepairing(t.img, ch.from, id) {
+	truncates := t.img.Brokers[id].Features[recovery.RepairFeature].Max == 0
+	if truncates && after.enoughInSync() && !recovery.OtherRepairing(t.img, ch.from, id) {
 		return true
 	}
 	if successor := after.next.Leader; ch.from.Leader == id && ch.gap(successor).To < ch.gap(id).To {

@@ -14,9 +14,8 @@ import (
 func (q *inquiry) removedSegments(n *report.Node, failed map[model.TopicPartition]*report.FailedReplica,
 	example *report.FailedReplica) draft {
 	f := draft{Code: CodeSegmentsRemoved, Severity: Warning, Culprit: brokerCulprit(n.ID),
-		Advice: "Restore the files before the broker restarts. A restart refetches the records if another replica is complete " +
-			"and the ISR can spare this one " +
-			"(the oldest ones only if two others are in sync). Otherwise this replica loses them. " +
+		Advice: "Restore the files before the broker restarts. A restart copies the records if another replica has them. " +
+			"Otherwise this replica loses them. " +
 			"To give up all records below that offset, including intact ones, delete them."}
 	for _, p := range q.partitions {
 		if r := failed[p.TP]; r != nil && r.SkipFile != "" && f.Severity != Critical {
@@ -33,7 +32,7 @@ func (q *inquiry) removedSegments(n *report.Node, failed map[model.TopicPartitio
 		example, f.Severity = failed[q.partitions[i].TP], Critical
 		f.Evidence = map[string]any{"permittedOffset": example.Gap.From, "logStartOffset": example.Gap.To}
 		f.Advice = "The files were removed here, or from a leader that this replica copied. Start the partition's other brokers. " +
-			"The replica then yields leadership, and refetches its log if its disk has space and the ISR can spare it. " +
+			"The replica then yields leadership, and copies the records from an in-sync replica if its disk has space. " +
 			"Otherwise, reassign it. To give the records up, delete the records below its log start offset."
 		f.Command = "tidemark durability " + legible.ShellWord(example.Topic) + " " + q.bootstrap()
 	}

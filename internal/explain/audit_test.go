@@ -42,9 +42,8 @@ func TestAuditFindings(t *testing.T) {
 	}
 	truncated := func(*Evidence) {}
 	runCases(t, []diagnosisCase{
-		{"a repair at the minimum ISR", repair(recovery.NeededInISR, corrupt(2, "t")), "RECORDS_DAMAGED broker 2 warning",
-			"lower the topic's min.insync.replicas"},
-		{"a repair after another", repair(recovery.OtherRepair, hole(2)), "SEGMENTS_REMOVED broker 2 warning", "t-0 is waiting"},
+		{"a repair by 0.6", repair("needed-in-isr", corrupt(2, "t")), "RECORDS_DAMAGED broker 2 warning", "upgrade it"},
+		{"a repair on a full disk", repair(recovery.NoSpace, hole(2)), "SEGMENTS_REMOVED broker 2 warning", "Free up space"},
 		{"a stalled repair", repair(recovery.Stalled, truncated), "REPAIR_STALLED broker 2 warning", "t-0: at offset 7"},
 		{"a finished repair", repair("", truncated), "REPLICA_REPAIRED broker 2 note", "t-0: offsets 2 to 4"},
 		{"a corrupt leader", corrupt(1, "t"), "RECORDS_DAMAGED broker 1 critical", "t-0: offsets 2 to 4"},

@@ -110,10 +110,6 @@ func (l *loop) refusedLocked(p *follower, err error) error {
 		l.delayLocked(p, replica.TroubleBadRecords, err.Error())
 		return fmt.Errorf("%s: %w: %w", p.a.TP, errBadRecords, err)
 	}
-	if errors.Is(err, ErrRetry) {
-		l.delayLocked(p, replica.TroubleAppend, err.Error())
-		return nil
-	}
 	if errors.Is(err, ErrNoSpace) {
 		l.fullLocked(p)
 		return nil

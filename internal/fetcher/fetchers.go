@@ -19,9 +19,6 @@ import (
 // fetched again before Resume tells that there is space.
 var ErrNoSpace = errors.New("no disk space for fetched records")
 
-// ErrRetry is what a Replica returns for a local failure that may pass.
-var ErrRetry = errors.New("append postponed")
-
 // ErrNotFollowing is what a Replica answers when it no longer follows in the
 // leader epoch that the caller names.
 var ErrNotFollowing = errors.New("not following in this leader epoch")
@@ -166,7 +163,6 @@ type Fetchers struct {
 
 	bootstraps     sync.WaitGroup
 	bootstrapSlots chan struct{}
-	checkSlots     chan struct{}
 
 	// listing is also held by each change of mu.loops or of a loop's mu.parts. Metrics read both under it
 	// alone, because the other locks can be held during disk I/O.
@@ -183,7 +179,7 @@ type Fetchers struct {
 // New returns Fetchers without partitions.
 func New(cfg Config) *Fetchers {
 	cfg.setDefaults()
-	f := &Fetchers{cfg: cfg, bootstrapSlots: make(chan struct{}, bootstrapsMax), checkSlots: make(chan struct{}, checksMax)}
+	f := &Fetchers{cfg: cfg, bootstrapSlots: make(chan struct{}, bootstrapsMax)}
 	f.memory.total = cfg.MemoryBytes
 	f.mu.n = int32(cfg.Loops)
 	f.mu.loops = make(map[loopKey]*loop)

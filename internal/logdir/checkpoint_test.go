@@ -40,7 +40,7 @@ func TestTruncationLowersTheCleanerCheckpointUnderAnyPolicy(t *testing.T) {
 			open()
 		} else {
 			_, err := p.BecomeFollower(partition.State{Leader: 2, LeaderEpoch: 1, PartitionEpoch: 1})
-			must(err, p.Refetch(1, 1))
+			must(err, p.TruncateTo(1, 1))
 			ds.all[0].checkpointRestartPoints()
 		}
 		if cleaned, err := commitlog.ReadCheckpoint(fs, name); err != nil || cleaned[orders] > 1 {

@@ -51,7 +51,7 @@ func (r *Replica) unreadableRanges() (all recovery.Defects) {
 		if d.After < hole.To && (d.Next > hole.From || d.Position == d.End) {
 			kind = recovery.Missing
 		}
-		all = append(all, recovery.Defect{Kind: kind, From: d.After, To: d.Next, RefetchFrom: d.RefetchFrom()})
+		all = append(all, recovery.Defect{Kind: kind, From: d.After, To: d.Next})
 	}
 	return all
 }

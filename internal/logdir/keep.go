@@ -33,7 +33,6 @@ func (t timed) Write(p []byte) (int, error) {
 }
 
 // Removing copies what is about to be cut to lost and found (partition.Keeper).
-// Of a damaged log that is the damaged segment: the rest is fetched again.
 // Whatever goes wrong here, the cut goes on.
 func (r *Replica) Removing(p *partition.Partition, off model.Offset, why replica.Reason) {
 	if why == replica.ReasonMissedTombstones { // the log keeps its own segments until it is rebuilt
@@ -46,25 +45,15 @@ func (r *Replica) Removing(p *partition.Partition, off model.Offset, why replica
 		return
 	}
 	size := p.Log().SizeBetween(off, p.Log().End())
-	if why == replica.ReasonDamaged {
-		for _, s := range p.Log().Segments() {
-			if s.Base <= off && off < s.Next {
-				size = s.Bytes
-			}
-		}
-	}
 	hw := p.HighWatermark()
 	i := lostfound.Item{
 		At: ds.cfg.Now(), Topic: p.TP().Topic, Partition: p.TP().Partition, TopicID: p.TopicID(), From: off, To: p.Log().End(),
-		Cut: off, HighWatermark: hw, Reason: string(why), Why: whyKept(p, off, hw, why),
+		Cut: off, HighWatermark: hw, Reason: string(why), Why: whyKept(off, hw, why),
 	}
 	for _, e := range p.Log().Epochs() {
 		i.Epochs = append(i.Epochs, lostfound.Epoch{Epoch: e.Epoch, Start: e.Start})
 	}
 	limit := store.Limit()
-	if why == replica.ReasonDamaged { // what lies behind the segment is fetched again, and the same
-		limit = min(limit, size)
-	}
 	i, err := store.Keep(i, size, func(w io.Writer, i *lostfound.Item) error {
 		info, err := p.Log().Copy(off, limit, timed{w, time.Now().Add(keepTime)})
 		i.From, i.Whole = info.First, info.Whole
@@ -104,10 +93,8 @@ func (ds *Dirs) canKeep(tp model.TopicPartition) bool {
 	return store != nil && store.Limit() > 0
 }
 
-func whyKept(p *partition.Partition, off, hw model.Offset, why replica.Reason) string {
+func whyKept(off, hw model.Offset, why replica.Reason) string {
 	switch why {
-	case replica.ReasonDamaged:
-		return fmt.Sprintf("corrupt on disk: %v; records from offset %d are fetched from the leader again", p.Log().Damages(), off)
 	case replica.ReasonNoEpochs:
 		return fmt.Sprintf("records above the high watermark %d have no leader epoch and are fetched from the leader again", hw)
 	case replica.ReasonLeaderBehind:

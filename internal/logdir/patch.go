@@ -8,7 +8,6 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/journal"
 	"tidemark/internal/lostfound"
-	"tidemark/internal/replica"
 )
 
 // KeepDamaged copies the bytes that a patch replaces to lost-found. A failure does not stop the patch.
@@ -21,7 +20,7 @@ func (r *Replica) KeepDamaged(patch *commitlog.Patch) {
 		size := min(d.End-d.Position, ds.cfg.LostFound.Limit())
 		item := lostfound.Item{At: ds.cfg.Now(), Topic: tp.Topic, Partition: tp.Partition, TopicID: r.P.TopicID(),
 			From: d.After, To: d.Next, Cut: d.After, HighWatermark: r.P.HighWatermark(), Whole: size == d.End-d.Position,
-			Reason: string(replica.ReasonDamaged), Why: fmt.Sprint("corrupt on disk: ", d)}
+			Reason: "damaged", Why: fmt.Sprint("corrupt on disk: ", d)}
 		item, err := ds.cfg.LostFound.Keep(item, size, func(w io.Writer, item *lostfound.Item) error {
 			err := patch.CopyDamaged(w, d, size)
 			if errors.Is(err, io.ErrUnexpectedEOF) { // the file was shortened

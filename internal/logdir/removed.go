@@ -164,16 +164,6 @@ func (r *Replica) checkLogStart() {
 	}
 }
 
-// HasSpaceFor reports whether the directory can take twice the estimated size of a gap, with a margin.
-// Segments are often removed to rescue a full disk.
-func (r *Replica) HasSpaceFor(gap recovery.Defect) bool {
-	free, total, known := r.Dir().measure()
-	log := r.P.Log()
-	perOffset := float64(log.Size()) / float64(max(log.End()-gap.To, 1))
-	needed := 2*perOffset*float64(gap.To-gap.From) + float64(min(total/10, 1<<30))
-	return known && !r.Dir().space.isFull(free, total) && float64(free) >= needed
-}
-
 // failRemoved takes a replica offline whose files are missing. The disk is healthy, so the other
 // replicas stay online unless the whole directory is affected.
 func (r *Replica) failRemoved(err error) {

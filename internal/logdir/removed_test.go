@@ -200,7 +200,7 @@ func TestCheckOfFilesFindsAShortenedSegment(t *testing.T) {
 				before := r.CheckFiles()
 				synctest.Wait()
 				after := r.CheckFiles()
-				if d, found := r.Defects().Unreadable(); before || !after || !found || d.RefetchFrom != base {
+				if d, found := r.Defects().Unreadable(); before || !after || !found || p.Log().StableBase(d.From) != base {
 					t.Errorf("segment %d %s: the checks return %v and %v, with %v", base, how, before, after, p.Log().Damages())
 				}
 			})

@@ -23,6 +23,7 @@ type RangeData struct {
 	// Resume is set if there are no Records: the replica lacks the offsets below it.
 	Resume        Offset `json:"resume"`
 	HighWatermark Offset `json:"highWatermark"`
+	Damaged       bool   `json:"damaged,omitempty"` // the replica has corrupt or removed records anywhere
 	// Compaction is nil for Apache Kafka and releases up to 0.6. Cleaned is from before the read, and Purged from after it.
 	Compaction *Compaction `json:"compaction"`
 	// Throttle is how long to wait before repeating the request. The other fields are then unset.

@@ -27,7 +27,7 @@ func registeredFeatures(role feature.Role, settings map[string]bool) []peer.Feat
 	names := feature.Advertised(role, settings)
 	// These describe the protocol that the node speaks. No operator enables them.
 	if role == feature.Broker {
-		names = append(names, recovery.Feature, handover.Feature)
+		names = append(names, recovery.Feature, recovery.RepairFeature, handover.Feature)
 	} else {
 		names = append(names, metadata.QuorumCapability)
 	}

@@ -22,28 +22,6 @@ const (
 	SuspectComplaint = "complaint" // a follower doesn't get past an offset
 )
 
-// Refetch cuts the log of a follower at the segment that begins at base, so
-// that everything from there on is fetched from the leader again. Only for a
-// replica that nobody counts on: its acknowledgements go back. Call Perform
-// afterwards. Errors as for AppendAsFollower.
-func (p *Partition) Refetch(epoch model.LeaderEpoch, base model.Offset) error {
-	p.appendMu.Lock()
-	defer p.appendMu.Unlock()
-	if err := p.followsUnder(epoch); err != nil {
-		return err
-	}
-	// The truncation lowers the cleaner's checkpoint. Without it, the rest of the log would seem to have missed tombstones.
-	if err := p.log.UpdateCompaction(func(model.Compaction) model.Compaction { return p.log.Compaction() }); err != nil {
-		return p.writeFailed(err)
-	}
-	p.caughtUp.Store(false)
-	p.restoredTo.Store(0)
-	if base > p.log.Start() {
-		return p.truncate(base, replica.ReasonDamaged)
-	}
-	return p.truncateFully(p.LastAdvance().Permitted, replica.ReasonDamaged)
-}
-
 // removing tells the keeper, if there is something to remove.
 func (p *Partition) removing(off model.Offset, why replica.Reason) {
 	if p.keeper != nil && off < p.log.End() && why != replica.ReasonMirrored {

@@ -32,8 +32,6 @@ var (
 	// ErrNoSpace: what is left on the disk is kept for the broker's own files.
 	// Reads go on; appends do again when there is space.
 	ErrNoSpace = errors.New("no space left for records")
-	// ErrRestore: the leader skips offsets that a segment from before a repair may have. Fetch again later.
-	ErrRestore = errors.New("cannot read the segments in before-repair-*")
 	// ErrSegmentTooSmall: the batch is larger than segment.bytes.
 	ErrSegmentTooSmall = errors.New("batch is larger than a segment")
 	// ErrPolicy: DeleteRecords on a topic whose cleanup.policy is compact alone.

@@ -68,14 +68,6 @@ func (p *Partition) AppendAsFollower(r Replicated) error {
 	}
 	p.appendMu.Lock()
 	defer p.appendMu.Unlock()
-	if p.log.HasPreRepair() {
-		return p.appendRestoringGaps(r, batches)
-	}
-	return p.appendReplicated(r, batches)
-}
-
-// appendReplicated takes the checked batches of r. The caller holds appendMu.
-func (p *Partition) appendReplicated(r Replicated, batches []byte) error {
 	doubt, err := p.checkAnswer(&r)
 	if err != nil {
 		return err

@@ -133,7 +133,7 @@ func TestGapIsLostOnlyIfEveryReplicaHasIt(t *testing.T) {
 	}
 }
 
-func TestFollowerRefetchesItsGap(t *testing.T) {
+func TestFollowerLearnsWhoHasItsGap(t *testing.T) {
 	h := leaderWithGap(t)
 	h.follow(3)
 	h.noError(h.p.AppendAsFollower(Replicated{Epoch: 3, Offset: 3, LeaderHW: 3, LogStart: 2}))
@@ -143,11 +143,8 @@ func TestFollowerRefetchesItsGap(t *testing.T) {
 	h.wantGap(recovery.Defect{To: 2, Peers: recovery.PeerHas})
 	h.follow(5) // the next leader may lack the records
 	h.wantGap(recovery.Defect{To: 2})
-	h.noError(h.p.Refetch(5, model.NoOffset))
-	h.wantGap(recovery.Defect{})
-	if h.p.LogEnd() != 0 || h.p.HighWatermark() != 0 {
-		t.Errorf("refetches from %d with high watermark %d", h.p.LogEnd(), h.p.HighWatermark())
-	}
+	h.noError(h.p.Repair(sourcesOf(committedLeader(t))))
+	h.wantGap(recovery.Defect{To: 2})
 }
 
 func TestFollowerAcceptsOnlyASharedGap(t *testing.T) {

@@ -170,8 +170,6 @@ type Partition struct {
 	skippedTo atomic.Int64 // see AwaitsFirstBatch
 
 	caughtUp atomic.Bool // the last fetch response brought the log to the leader's high watermark
-	// restoredTo is the log end after the last Restore of the current repair.
-	restoredTo atomic.Int64
 
 	suspended atomic.Bool  // written under mu; see Suspend
 	produced  atomic.Int64 // see LastProduced

@@ -30,6 +30,7 @@ func (p *Partition) ReadRange(epoch model.LeaderEpoch, r model.OffsetRange) (dat
 		return model.RangeData{Throttle: rangeThrottle}, nil
 	}
 	data.HighWatermark, data.Compaction = p.HighWatermark(), new(p.log.Compaction())
+	data.Damaged = p.log.Damages() != nil
 	data.Records, err = p.readIntact(r)
 	data.Compaction.Purged = p.log.Compaction().Purged
 	switch {

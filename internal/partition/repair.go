@@ -2,12 +2,15 @@ package partition
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
 	"tidemark/internal/producer"
 	"tidemark/internal/record"
+	"tidemark/internal/recovery"
+	"tidemark/internal/vfs"
 )
 
 // RepairOptions are the surroundings of a repair.
@@ -15,6 +18,56 @@ type RepairOptions struct {
 	Sources []Source // all other replicas, the preferred one first
 	// Replacing is called before the patch removes its damaged bytes from the log. It may be nil.
 	Replacing func(*commitlog.Patch)
+}
+
+// Repair copies the records that the log lacks from the sources, in any role and while appends continue. It repairs each
+// segment that it can, and an error leaves the others unchanged. Call Perform afterwards.
+func (p *Partition) Repair(o RepairOptions) (err error) {
+	defer p.checkLogFailure()
+	for _, base := range p.damagedSegments() {
+		if failed := p.repairSegment(base, o); failed != nil && !errors.Is(err, ErrNoSource) {
+			err = failed
+		}
+	}
+	from, why := p.log.Start(), err
+	if gap, found := p.StartGap(); found && gap.Peers == recovery.PeerHas {
+		from, why = gap.From, errors.Join(err, fmt.Errorf("the ISR %w below offset %d", ErrNoSource, gap.To))
+	}
+	if errors.Is(why, ErrNoSource) {
+		if why = p.repairPrefix(from, o, why); why != nil || p.log.Damages() == nil {
+			return why
+		}
+	}
+	return err
+}
+
+// RepairObstacle classifies the result of Repair.
+func RepairObstacle(err error) recovery.State {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, commitlog.ErrFull), vfs.IsNoSpace(err):
+		return recovery.NoSpace
+	case errors.Is(err, ErrNoSource):
+		return recovery.NoSource
+	case errors.Is(err, commitlog.ErrIO):
+		return recovery.Stalled
+	}
+	return recovery.Refetching // the log has changed meanwhile
+}
+
+func (p *Partition) repairSegment(base model.Offset, o RepairOptions) error {
+	patch, err := p.log.PatchSegment(base, &p.appendMu)
+	if err != nil {
+		return err
+	}
+	defer patch.Close()
+	for _, d := range patch.Damages() {
+		if err := fillExactly(patch, d, o.Sources); err != nil {
+			return err
+		}
+	}
+	return p.install(patch, o)
 }
 
 func (p *Partition) damagedSegments() (bases []model.Offset) {

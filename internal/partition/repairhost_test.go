@@ -103,7 +103,7 @@ func (h *host) reopened(fs *vfs.Mem, clean bool) *host {
 
 func sourcesOf(hosts ...*host) (o RepairOptions) {
 	for i, h := range hosts {
-		o.Sources = append(o.Sources, Source{Broker: model.BrokerID(i + 2),
+		o.Sources = append(o.Sources, Source{Broker: model.BrokerID(i + 2), InSync: true,
 			Read: func(r model.OffsetRange) (model.RangeData, error) { return h.p.ReadRange(0, r) }})
 	}
 	return o

@@ -15,6 +15,7 @@ var ErrNoSource = errors.New("cannot supply the records")
 // Source is another replica of the partition.
 type Source struct {
 	Broker model.BrokerID
+	InSync bool
 	// Read calls ReadRange on that replica, and waits while it is throttled.
 	Read func(model.OffsetRange) (model.RangeData, error)
 }

@@ -269,16 +269,11 @@ func TestTieredStartEqualsAFullCopy(t *testing.T) {
 
 // A follower that discards its local log must not raise its log start offset, which it would enforce as a leader.
 func TestDiscardingTheLocalLogKeepsTheLogStart(t *testing.T) {
-	for name, discard := range map[string]func(*Partition) error{
-		"unclean election": func(p *Partition) error { return p.TruncateTo(2, 2) },
-		"corruption":       func(p *Partition) error { return p.Refetch(2, 3) },
-	} {
-		h, _ := tieredLeader(t)
-		h.offload(3)
-		h.follow(2)
-		if err := discard(h.p); err != nil || h.p.LogStart() != 0 || h.p.LogEnd() != 0 {
-			t.Errorf("%s: log is [%d, %d): %v", name, h.p.LogStart(), h.p.LogEnd(), err)
-		}
+	h, _ := tieredLeader(t)
+	h.offload(3)
+	h.follow(2)
+	if err := h.p.TruncateTo(2, 2); err != nil || h.p.LogStart() != 0 || h.p.LogEnd() != 0 {
+		t.Errorf("log is [%d, %d): %v", h.p.LogStart(), h.p.LogEnd(), err)
 	}
 }
 

@@ -11,9 +11,8 @@ import (
 // Every other reason discards them.
 var refetchReasons = map[replica.Reason]struct {
 	disposal commitlog.Disposal
-	warning  string // unless the repair reports the truncation
+	warning  string
 }{
-	replica.ReasonDamaged:          {commitlog.KeepForRepair, ""},
 	replica.ReasonMissedTombstones: {commitlog.KeepForRebuild, "replica missed tombstones or transaction markers"},
 	replica.ReasonUntiered:         {commitlog.KeepForRebuild, "tiered storage was disabled while this replica was out of sync"},
 }
@@ -83,7 +82,7 @@ func (p *Partition) truncate(off model.Offset, why replica.Reason) error {
 	}
 	oldStart := p.log.LogStart()
 	defer p.recordMove(restartCause(why), oldStart)
-	info, err := p.log.Truncate(off, refetchReasons[why].disposal)
+	info, err := p.log.TruncateTo(off)
 	if err != nil {
 		return p.writeFailed(err)
 	}
@@ -156,18 +155,11 @@ func (p *Partition) TruncateFullyAndStartAt(epoch model.LeaderEpoch, off model.O
 
 // truncateFully leaves an empty log that begins at off. It runs under appendMu.
 func (p *Partition) truncateFully(off model.Offset, why replica.Reason) error {
-	if why == replica.ReasonDamaged { // else the leader has deleted it all
-		p.removing(p.log.Start(), why)
-	}
 	oldStart := p.log.LogStart()
 	defer p.recordMove(restartCause(why), oldStart)
 	reason := refetchReasons[why]
 	if reason.warning != "" {
 		p.logger.Warn(reason.warning+"; rebuilding it from the leader", "dir", p.log.Dir(), "end", p.log.End())
-	}
-	// A repair's own truncation can make the log miss tombstones. The repair must be able to take all of it back.
-	if why == replica.ReasonMissedTombstones && p.log.PreRepairEnd() > p.log.End() {
-		reason.disposal = commitlog.KeepForRepair
 	}
 	if err := p.log.Restart(off, reason.disposal); err != nil { // epochs go with it (KAFKA-9491)
 		return p.writeFailed(err)

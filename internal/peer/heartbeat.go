@@ -40,7 +40,7 @@ type HeartbeatResult struct {
 	ShouldShutdown bool
 	WantUsage      bool         // the controller requests a disk usage report
 	ComparesLogs   bool         // the controller elects by best log
-	Arbitrates     bool         // see recovery.Arbitrates
+	Arbitrates     bool         // see recovery.Facts.Arbitrated
 	HeedsHealth    bool         // the controller acts on health reports
 	DemotedAt      model.Offset // where it moved this broker's leaderships for its health; 0 if it did not
 }

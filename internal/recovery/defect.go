@@ -15,21 +15,18 @@ type Kind struct {
 	FilesRemoved bool
 	// Listed in heartbeats, so that elections and reassignments prefer other replicas.
 	Listed bool
-	// Refetched means that a Repair truncates the log and fetches it again.
+	// Refetched means that a Repair copies the records from another replica.
 	Refetched bool
 	// Inherited means that reads skip the range instead of failing, so new replicas copy the defect. See Peers.
 	Inherited bool
-	// MinOthers is how many other replicas must be in sync during the repair, in addition to the topic's minimums.
-	MinOthers int
 }
 
 // The kinds of defect.
 var (
-	// LostTail is a log that ends below its own high watermark, after a power loss or during a refetch. See Incomplete.
+	// LostTail is a log that ends below its own high watermark, after a power loss or during a rebuild. See Incomplete.
 	LostTail = &Kind{}
-	// LostStart is a log that starts beyond the permitted offset. Its newer records are intact, and a cleanup job usually
-	// runs on several brokers, so its repair must leave two copies.
-	LostStart = &Kind{Describe: lacksOffsets, FilesRemoved: true, Listed: true, Refetched: true, Inherited: true, MinOthers: 2}
+	// LostStart is a log that starts beyond the permitted offset.
+	LostStart = &Kind{Describe: lacksOffsets, FilesRemoved: true, Listed: true, Refetched: true, Inherited: true}
 	// Removed segments have disappeared from a running broker. An operator can restore them until it restarts.
 	Removed = &Kind{Describe: lacksFiles, FilesRemoved: true, Listed: true}
 	// RemovedTiered is Removed in a tiered log, whose oldest segments are usually in the remote store.
@@ -64,9 +61,7 @@ type Defect struct {
 	From, To model.Offset
 	// First is an offset below which the replica has no record on disk, or 0.
 	First model.Offset
-	// RefetchFrom is where a repair truncates the log. An offset up to the log's start empties it.
-	RefetchFrom model.Offset
-	Peers       Peers
+	Peers Peers
 }
 
 // Shared reports whether the leader has the same defect, and therefore reports it.
@@ -99,7 +94,7 @@ func (ds Defects) Unreadable() (span Defect, found bool) {
 		case !found:
 			span, found = d, true
 		default:
-			span.From, span.To, span.RefetchFrom = min(span.From, d.From), max(span.To, d.To), min(span.RefetchFrom, d.RefetchFrom)
+			span.From, span.To = min(span.From, d.From), max(span.To, d.To)
 		}
 	}
 	return span, found
@@ -116,7 +111,7 @@ func (ds Defects) NextToRepair() (Defect, bool) {
 // Listed returns the heartbeat entry of a replica whose local log begins at start, if it needs one.
 func (ds Defects) Listed(id model.TopicIDPartition, start model.Offset) (g ListedGap, listed bool) {
 	next, _ := ds.NextToRepair()
-	g = ListedGap{TopicIDPartition: id, RefetchFrom: max(next.RefetchFrom, start), NotInherited: true}
+	g = ListedGap{TopicIDPartition: id, RefetchFrom: max(next.From, start), NotInherited: true}
 	for _, d := range ds {
 		g.First = max(g.First, d.First)
 		if d.Kind.Listed && d.Peers != LeaderConceded {

@@ -9,12 +9,11 @@
 // # Invariants
 //
 //  1. A Report is made while the partition has no leader, and is valid for that leader epoch and that
-//     broker epoch only. Only a repair can extend the log meanwhile, and the broker then reports again.
+//     broker epoch only. The log end offset cannot change meanwhile.
 //  2. A last eligible replica (see LastEligible) once held every committed record, so what
 //     is left of its log conflicts with no committed record.
 //  3. A replica claims a Proof only if it still has every record that it acknowledged.
-//  4. A repair truncates a log only while the ISR meets its minimum without that replica, no election can choose
-//     it, and no other replica on a live broker is being repaired.
+//  4. A repair never shortens a log, and no follower leaves the ISR for one.
 //
 // # Wire format
 //

@@ -61,9 +61,6 @@ const (
 	ReasonMissedTombstones Reason = "missed-tombstones"
 	// ReasonMirrored: a replica of a mirror topic follows its source's history.
 	ReasonMirrored Reason = "mirror-source"
-	// ReasonDamaged: a follower's own disk doesn't hold any more what was written
-	// to it; from there on it fetches again.
-	ReasonDamaged Reason = "damaged"
 	// ReasonPositionDropped: a follower fetched from further back than before
 	// in the same leader epoch.
 	ReasonPositionDropped Reason = "position-dropped"

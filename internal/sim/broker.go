@@ -435,6 +435,7 @@ func (b *broker) register() {
 		Features:  controller.SupportedFeatures(), Dirs: []model.DirectoryID{b.dir}, PreviousEpoch: b.previous,
 	}
 	req.Features[recovery.Feature] = metadata.VersionRange{Max: 1}
+	req.Features[recovery.RepairFeature] = metadata.VersionRange{Max: 1}
 	if b.w.phased() {
 		req.Features[feature.TieredStorage.Name] = metadata.VersionRange{Max: 1}
 		req.Features[feature.TierDisabling.Name] = metadata.VersionRange{Max: 1}

@@ -37,11 +37,11 @@ type hosted struct {
 	copies   bool       // a fast follower has given up skipping the uploaded segments
 	untiered bool       // it waits for its rebuild after tiering was disabled
 
-	recovery   recovery.Replica
-	repair     recovery.Repair
-	alarms     recovery.Defects // see raiseFalseAlarms
-	withdrawal recovery.Verdict
-	missing    model.Offset // the checkpointed high watermark while the log ends below it
+	recovery recovery.Replica
+	repair   recovery.Repair
+	alarms   recovery.Defects // see raiseFalseAlarms
+	yielding bool             // the controller has yet to respond
+	missing  model.Offset     // the checkpointed high watermark while the log ends below it
 
 	verified model.Offset // agrees with the ledger below
 	lastHW   model.Offset

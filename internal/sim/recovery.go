@@ -36,7 +36,7 @@ func (h *hosted) checkCaughtUp() {
 }
 
 func (h *hosted) recovered() {
-	h.repair.Recovered(h.p.LogEnd() >= h.missing, epoch0.Add(dur(h.b.w.now)))
+	h.repair.Recovered()
 	h.missing = model.NoOffset
 }
 
@@ -52,7 +52,7 @@ func (h *hosted) mayLead(m *metadata.Partition) bool {
 
 // observe runs after the replica has taken its role.
 func (h *hosted) observe(m *metadata.Partition) {
-	if !h.repair.Truncated() && h.incomplete().Replaced(m) {
+	if h.incomplete().Replaced(m) {
 		h.recovered()
 	}
 	h.recovery.Observe(m)

@@ -87,7 +87,7 @@ func (c *checker) unequal(tp part, p *metadata.Partition) string {
 		if c.w.phased() && h.b.phasePending() {
 			return fmt.Sprintf("%s: broker %d has a phase of tiering ahead: %v", tp, id, h.b.img.TopicConfig(topic))
 		}
-		if why := h.unrepairedGap(len(p.Replicas)); why != "" {
+		if why := h.unrepairedGap(); why != "" {
 			return why
 		}
 		if h.uploadsPending() {

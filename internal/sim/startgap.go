@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/partition"
 	"tidemark/internal/recovery"
 )
 
@@ -84,7 +86,7 @@ func (b *broker) raiseFalseAlarms() {
 	for _, h := range b.hosted {
 		segments := h.p.Log().Segments()
 		if s := segments[len(segments)/2]; s.Base < h.p.HighWatermark() {
-			h.alarms = recovery.Defects{{Kind: recovery.Corrupt, From: s.Base, To: s.Base + 1, RefetchFrom: s.Base}}
+			h.alarms = recovery.Defects{{Kind: recovery.Corrupt, From: s.Base, To: s.Base + 1}}
 		}
 	}
 }
@@ -112,29 +114,15 @@ func (b *broker) repairGaps() {
 			counts.led++
 		}
 		facts := recovery.Facts{Self: self, Image: b.img, Topic: h.topic, Partition: p, MinISR: b.w.cfg.MinISR,
-			Controller: recovery.Arbitrates, Withdrawal: h.withdrawal, Defects: h.defects(), Fits: true, LogEnd: h.p.LogEnd(),
-			CaughtUp: h.p.CaughtUp()}
-		switch want := h.repair.Next(facts, now); want.Step {
+			Arbitrated: true, YieldRejected: !h.yielding, Defects: h.defects(), LogEnd: h.p.LogEnd()}
+		switch h.repair.Next(facts, now) {
 		case recovery.NoStep:
 			continue
-		case recovery.CheckSource:
-			source := b.w.brokers[p.Leader-1].find(h.tp)
-			h.repair.SourceChecked(source != nil && source.alarms == nil, now)
-		case recovery.Withdraw:
-			if leads {
-				counts.yielded++
-			}
-			b.withdraw(h)
-		case recovery.Truncate:
-			counts.refetched++
-			b.w.logf(&b.node, "refetches %s", h.tp)
-			h.missing, h.alarms = h.p.HighWatermark(), nil
-			b.checkpoint()
-			b.trouble("refetch", h.p.Refetch(p.LeaderEpoch, want.From))
-			b.w.check.truncatedForRepair(h)
-			b.kickLoops()
-		case recovery.Finish:
-			h.recovered()
+		case recovery.Yield:
+			counts.yielded++
+			b.yield(h)
+		case recovery.Copy:
+			h.repair.Copied(h.copyMissing(p), 0, now)
 		case recovery.Concede:
 			h.p.ConcedeStartGap()
 		}
@@ -142,25 +130,32 @@ func (b *broker) repairGaps() {
 	}
 }
 
-func (b *broker) withdraw(h *hosted) {
-	h.withdrawal = recovery.Pending
+func (b *broker) yield(h *hosted) {
+	h.yielding = true
 	req := &controller.AssignReplicasToDirs{Broker: model.BrokerID(b.id), Epoch: b.epoch,
 		Assignments: []controller.DirAssignment{{Dir: model.DamagedDir, Partition: h.key()}}}
-	b.askController("withdraw", req, func(resp any, err error) {
-		h.withdrawal = recovery.Rejected
-		r, ok := resp.(*controller.AssignReplicasToDirsResponse)
-		if ok && err == nil && !r.Failed() && r.Assignments[0].Code == controller.OK {
-			h.withdrawal = recovery.Accepted
-		}
-	})
+	b.askController("yield", req, func(any, error) { h.yielding = false })
 }
 
-// truncatedForRepair excuses the truncation of committed records, unless the controller still counts on the replica.
-func (c *checker) truncatedForRepair(h *hosted) {
-	if _, p, ok := c.w.quorum.image().PartitionByID(h.key()); ok && recovery.Electable(p, model.BrokerID(h.b.id)) {
-		c.w.fail("CommittedNotTruncated: %s %s: repaired while it can be elected", h.b.name, h.tp)
+// copyMissing reads the other replicas directly. Among faults most attempts fail, so that defects last.
+func (h *hosted) copyMissing(p *metadata.Partition) recovery.State {
+	w := h.b.w
+	if !w.net.calm && w.upTo(second) < second*3/4 {
+		return recovery.NoSource
 	}
-	h.verified = min(h.verified, h.p.LogEnd())
+	var o partition.RepairOptions
+	for _, id := range p.Replicas {
+		if other := w.brokers[id-1].find(h.tp); other != nil && other != h && other.b.up && other.topic == h.topic {
+			o.Sources = append(o.Sources, partition.Source{Broker: id, InSync: slices.Contains(p.ISR, id),
+				Read: func(r model.OffsetRange) (model.RangeData, error) { return other.p.ReadRange(p.LeaderEpoch, r) }})
+		}
+	}
+	err := h.p.Repair(o)
+	if w.logf(&h.b.node, "repairs %s: %v", h.tp, err); err == nil {
+		w.gaps.refetched++
+		h.alarms = nil
+	}
+	return partition.RepairObstacle(err)
 }
 
 // startIsPermitted checks a replica's account of its log start offset.
@@ -176,9 +171,9 @@ func (c *checker) startIsPermitted(h *hosted) {
 }
 
 // unrepairedGap is empty unless the replica has a gap, and leads or could be refetched.
-func (h *hosted) unrepairedGap(replicas int) string {
+func (h *hosted) unrepairedGap() string {
 	leads, _ := h.p.Leads()
-	if gap, found := h.p.StartGap(); found && (leads || replicas > 2 && gap.Peers != recovery.LeaderConceded) {
+	if gap, found := h.p.StartGap(); found && (leads || gap.Peers != recovery.LeaderConceded) {
 		return fmt.Sprintf("%s %s has the gap %+v", h.b.name, h.tp, gap)
 	}
 	return ""

@@ -96,7 +96,7 @@ func repairs(b *broker.Broker, now time.Time) []report.Repair {
 		tp := replica.P.TP()
 		p := b.RepairProgress(tp)
 		r := report.Repair{Topic: tp.Topic, Partition: tp.Partition, State: p.State, LogEnd: replica.P.Log().End(),
-			Offsets: report.Offsets{From: p.Defect.From, To: p.Defect.To}, Finished: p.Finished, Restored: p.Restored}
+			Offsets: report.Offsets{From: p.Defect.From, To: p.Defect.To}, Finished: p.Finished}
 		switch {
 		case p.State != "" && replica.P.Failure() == nil:
 			all = append(all, r)

@@ -34,7 +34,7 @@ const (
 	// recovery). In the response it is empty, and means that the controller compares them.
 	TagLogReports = 10020
 	// TagStartGaps is in BrokerHeartbeat requests: the replicas that lack committed records (recovery.EncodeGaps).
-	// It is empty in the responses of a controller that recovery.Arbitrates.
+	// It is empty in the responses of a controller that arbitrates repairs.
 	TagStartGaps = 10021
 	// TagFileChecks is in BrokerHeartbeat requests: recovery.FileChecks, even if it is empty.
 	TagFileChecks = 10023

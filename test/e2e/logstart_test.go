@@ -126,30 +126,33 @@ func TestRemovedSegmentsDoNotSpread(t *testing.T) {
 	wantPrinted(t, first, "durability leader", "partition 0 on broker 2 lacks offsets 0 to 0 without a cause")
 	c.Node(1).Start()
 	c.Node(3).Start()
-	for _, topic := range []string{"leader", "follower", "two"} {
+	for _, topic := range []string{"leader", "follower", "two", "needed"} {
 		awaitDurability(t, first, topic, completeFrom(0, 0))
 		if got := cluster.ReadCommitted(t, c.Bootstrap(), topic, 0); len(got) != 4 {
 			t.Errorf("topic %s has %d of 4 records", topic, len(got))
 		}
 	}
-	awaitDurability(t, first, "needed", func(d status.TopicDurability) bool { // the ISR cannot spare the replica
-		outOfSync := slices.ContainsFunc(d.Partitions[0].Copies, func(c status.ReplicaCopy) bool { return !c.InSync })
-		return d.Partitions[0].Leader != 2 && d.Copies == 2 && !outOfSync
-	})
 	awaitDurability(t, first, "all", completeFrom(1, 1))
 	wantPrinted(t, first, "durability", "all: partition 0 lost offsets 0 to 0 (segments-removed)")
 	wantPrinted(t, first, "durability absent", "topic absent does not exist")
 }
 
-// With two replicas, the ISR cannot spare the incomplete one, so it has to stay a follower.
+// A throttle delays the repair, so the incomplete replica has to stay a follower.
 func TestSegmentsRemovedAfterACrash(t *testing.T) {
 	level.Integration(t)
 	c := cluster.New(t, cluster.Options{Nodes: 2, Roles: func(id int) string { return []string{"broker,controller", "broker"}[id-1] },
-		Settings: []string{"replica.high.watermark.checkpoint.interval.ms=300"}})
+		Settings: []string{"replica.high.watermark.checkpoint.interval.ms=300", "replication.quota.window.num=600"}})
 	c.Expect(cluster.FilesRemoved, "has been rebuilt: the file is missing")
 	healthy, victim := c.Node(1), c.Node(2)
 	admin := kadm.NewClient(cluster.Client(t, healthy.Addr()))
-	fillSegments(t, c, "recorded", map[string]string{})
+	setRate := func(bytesPerSecond string) {
+		rate := []kadm.AlterConfig{{Name: "leader.replication.throttled.rate", Value: &bytesPerSecond}}
+		if _, err := admin.AlterBrokerConfigs(t.Context(), rate, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setRate("1")
+	fillSegments(t, c, "recorded", map[string]string{"leader.replication.throttled.replicas": "*"})
 	fillSegments(t, c, "unrecorded", map[string]string{})
 	moved, err := admin.AlterPartitionAssignments(t.Context(),
 		kadm.AlterPartitionAssignmentsReq{"recorded": {0: {2, 1}}, "unrecorded": {0: {1, 2}}})
@@ -181,7 +184,7 @@ func TestSegmentsRemovedAfterACrash(t *testing.T) {
 	if got := cluster.ReadCommitted(t, c.Bootstrap(), "recorded", 0); len(got) != 4 {
 		t.Errorf("%d of 4 records are left", len(got))
 	}
-	replace := func(topic string) { // a new replica is complete, as both findings advise
+	replace := func(topic string) { // a new replica is complete, as the finding advises
 		for _, replicas := range [][]int32{{1}, {1, 2}} {
 			_, err := admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{topic: {0: replicas}})
 			if err != nil {
@@ -199,7 +202,8 @@ func TestSegmentsRemovedAfterACrash(t *testing.T) {
 	maintenance("enable", "1", "--accept-unavoidable", "--wait", "--timeout", "2m")
 	wantPrinted(t, healthy, "reassign status", "keeps leading 1 partition(s), such as recorded-0")
 	maintenance("disable", "1")
-	replace("recorded")
+	setRate("1000000000")
+	awaitDurability(t, victim, "recorded", completeFrom(0, 0))
 }
 
 // holdReassignments leaves the oldest record of each topic only on broker 2, which is down while broker 3 copies broker 1 to
@@ -332,9 +336,6 @@ func TestMiddleSegmentRemovedWhileStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	victim.Start()
-	wantPrinted(t, victim, "explain -o json", "the ISR would be below its minimum without this replica")
-	cluster.WaitISR(t, c.Bootstrap(), "orders", 2, accountingPatience) // so writes continue
-	wantPrinted(t, victim, "topics alter orders --config min.insync.replicas=1 --yes", "Updated")
 	wait.Until(t, accountingPatience, "the segment is refetched", func() bool {
 		_, err := os.Stat(segment)
 		return err == nil

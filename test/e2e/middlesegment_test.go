@@ -122,10 +122,8 @@ func TestSegmentsRemovedFromEveryReplica(t *testing.T) {
 		n.Start()
 		n.WaitReady()
 	}
-	wantPrinted(t, c.Node(1), "explain -o json", "lower the topic's min.insync.replicas")
 	wantRepaired := func(topic string, records int) {
 		cluster.WaitISR(t, c.Bootstrap(), topic, 2, accountingPatience)
-		wantPrinted(t, c.Node(1), "topics alter "+topic+" --config min.insync.replicas=1 --yes", "Updated")
 		awaitDurability(t, c.Node(1), topic, func(d status.TopicDurability) bool { return d.Copies == 2 && len(d.Problems) == 0 })
 		if got := cluster.ReadCommitted(t, c.Bootstrap(), topic, 0); len(got) != records {
 			t.Errorf("topic %s has %d of %d records", topic, len(got), records)

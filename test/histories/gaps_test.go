@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,7 +14,7 @@ import (
 	"tidemark/test/virtual"
 )
 
-// These tests reproduce the "Open gaps" of docs/internals/safety.md.
+// This file reproduces the limit of rebuilds in docs/internals/safety.md.
 
 func (s *script) wantKnownLoss(value string, steps func()) {
 	s.T.Helper()
@@ -23,23 +22,6 @@ func (s *script) wantKnownLoss(value string, steps func()) {
 	if lost := s.lostRecords(steps); !slices.Contains(lost, value) {
 		s.T.Errorf("the record %q survives; if this gap is closed, use wantNoLoss and update safety.md", value)
 	}
-}
-
-func TestGapBestLogElectionDuringARepair(t *testing.T) {
-	level.Long(t)
-	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newRepairScript(t)
-		s.Expect(cluster.UnflushedFiles, `below its own high watermark`)
-		s.wantKnownLoss("moved", func() {
-			s.write(kgo.AllISRAcks(), "flipped", "moved")
-			s.settle()
-			fetches := s.hold(s.b, isReplicaFetch)
-			s.corrupt("flipped")
-			s.a.CutPower(0)
-			s.c.CutPower(0)
-			fetches.Release()
-		})
-	})
 }
 
 func TestGapBestLogElectionDuringARebuild(t *testing.T) {
@@ -68,19 +50,5 @@ func TestGapBestLogElectionDuringARebuild(t *testing.T) {
 func fetchesFromTheStart(r virtual.Request) bool {
 	return isReplicaFetch(r) && slices.ContainsFunc(r.Body.(*kmsg.FetchRequest).Topics, func(t kmsg.FetchRequestTopic) bool {
 		return t.Partitions[0].FetchOffset == 0
-	})
-}
-
-func TestReassignmentDuringAStalledRepair(t *testing.T) {
-	level.Long(t)
-	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newRepairScript(t)
-		s.wantNoLoss(func() {
-			s.stallRepair(func() {
-				s.spare.Stop()
-				s.requestReassignment(kadm.AlterPartitionAssignmentsReq{scriptTopic: {0: ids(s.Brokers)}})
-				s.requestReassignment(kadm.AlterPartitionAssignmentsReq{scriptTopic: {0: nil}}) // the cancellation raises the leader epoch
-			})
-		})
 	})
 }

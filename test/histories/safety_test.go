@@ -1,10 +1,8 @@
 package histories
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"path"
 	"sync"
 	"testing"
 	"time"
@@ -14,11 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
 	"tidemark/internal/ops"
-	"tidemark/internal/vfs"
-	"tidemark/test/cluster"
 	"tidemark/test/level"
 	"tidemark/test/virtual"
 	"tidemark/test/wait"
@@ -300,45 +295,5 @@ func TestDivergedLogHasTheHighestEpoch(t *testing.T) {
 		s := newScript(t)
 		s.create(2, s.a, s.b)
 		s.wantNoLoss(s.divergeAndCrash)
-	})
-}
-
-// newRepairScript scrubs every second, and keeps a follower's position for longer than a repair takes to stall.
-func newRepairScript(t *testing.T) *script {
-	s := newScript(t, "tidemark.scrub.bytes.per.second=1073741824", "replica.lag.time.max.ms=120000")
-	s.Expect(cluster.Corruption)
-	s.create(1, s.a, s.b, s.c)
-	return s
-}
-
-// corrupt flips a bit in a record of broker b, and waits until the repair has truncated the log.
-func (s *script) corrupt(value string) {
-	segment := path.Join(replicaDir(scriptTopic, 0), "00000000000000000000.log")
-	data, err := vfs.ReadFile(s.b.Disk.Files(), segment)
-	s.Must(err)
-	s.flipBit(s.b, segment, int64(bytes.Index(data, []byte(value))), 0)
-	s.awaitEvent(s.b, journal.ReplicaQuarantined)
-}
-
-// stallRepair lets broker b acknowledge a record without learning that it is committed. That record is then corrupt,
-// so b can restore its log only up to its own high watermark.
-func (s *script) stallRepair(meanwhile func()) {
-	commit := s.hold(s.c, isReplicaFetch)
-	s.write(kgo.LeaderAck(), "acknowledged")
-	s.settle()
-	fetches := s.hold(s.b, isReplicaFetch)
-	commit.Release()
-	s.corrupt("acknowledged")
-	meanwhile()
-	s.Pass(45 * time.Second)
-	s.crashAndRecover(s.c) // makes the leader look for followers to readmit
-	s.failOver(s.b, fetches)
-}
-
-func TestRestoreEndsBelowAnAcknowledgedRecord(t *testing.T) {
-	level.Long(t)
-	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newRepairScript(t)
-		s.wantNoLoss(func() { s.stallRepair(func() {}) })
 	})
 }

@@ -91,9 +91,6 @@ func TestRepairFromAnIncompleteApacheLeader(t *testing.T) {
 	a.Restart(t)
 	n.Start()
 	// Apache Kafka is still starting, which can take a minute on a busy machine.
-	wait.Until(t, 3*healed, "the follower has every record again, and no old segment", func() bool {
-		kept, _ := filepath.Glob(filepath.Join(n.Dir, "orders-0", "before-repair-*"))
-		return data(t, n.Dir, "orders", 0) == want && kept == nil
-	})
+	wait.Until(t, 3*healed, "the follower has every record again", func() bool { return data(t, n.Dir, "orders", 0) == want })
 	waitISR(t, a.addr(), "orders", 0, 1, apacheID)
 }

@@ -43,10 +43,10 @@ type Repair struct {
 	Partition int32          `json:"partition"`
 	State     recovery.State `json:"state,omitempty"` // empty once it has finished
 	LogEnd    model.Offset   `json:"logEnd"`
-	// Offsets is the defect for which the log was last truncated.
+	// Offsets is the defect of the last attempt.
 	Offsets
 	Finished time.Time `json:"finished,omitzero"`
-	Restored bool      `json:"restored,omitempty"` // some records came from the replica's own segments
+	Restored bool      `json:"restored,omitempty"` // in release 0.6, some records came from the replica's own segments
 }
 
 // RepairWindow is how long a finished repair is reported.

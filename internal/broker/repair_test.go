@@ -1,0 +1,128 @@
+package broker
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tidemark/internal/journal"
+	"tidemark/internal/metadata"
+	"tidemark/internal/model"
+	"tidemark/internal/recovery"
+	"tidemark/internal/vfs"
+)
+
+func TestRepairAtTheMinimumISR(t *testing.T) {
+	for _, corrupt := range [][]model.BrokerID{{1}, {2}, {1, 2}} {
+		synctest.Test(t, func(t *testing.T) {
+			n, apply, p, good := threeSegments(t)
+			defer closeBoth(n)
+			apply(topicSet("a", "min.insync.replicas", "2"))
+			for _, id := range corrupt {
+				flipBit(t, n[id], p[id], 1, 65+int64(id)*p[id].Log().Size()/30)
+			}
+			for _, id := range corrupt {
+				healed(t, n[id], p[id], good)
+				if s := n[id].take(); strings.Contains(s, "assign") || n[id].RepairProgress(p[id].TP()).Finished.IsZero() {
+					t.Errorf("broker %d has sent %q; its repair is %+v", id, s, n[id].RepairProgress(p[id].TP()))
+				}
+			}
+		})
+	}
+}
+
+// The scrub is off, so only the repair shows the leader its own corruption.
+func TestRepairWaitsForAnIntactSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, _, p, good := threeSegments(t, func(c *Config) { c.Disks.ScrubRate = 0 })
+		defer closeBoth(n)
+		flipBit(t, n[1], p[1], 1, 65)
+		flipBit(t, n[2], p[2], 1, 65)
+		n[2].Replicas()[0].Suspect(p[2], 10, "test")
+		pass(time.Minute)
+		e, _ := n[2].last(journal.ReplicaQuarantined)
+		if s := n[2].take(); s != "" || e.Reason != string(recovery.NoSource) || p[2].LogEnd() != 30 || p[1].Log().Damages() == nil {
+			t.Fatalf("%+v after %q", e, s)
+		}
+		flipBit(t, n[1], p[1], 1, 65)
+		pass(time.Minute)
+		healed(t, n[2], p[2], good)
+	})
+}
+
+func TestRepairObeysReplicationThrottles(t *testing.T) {
+	for _, replicas := range []string{leaderReplicas, followerReplicas} {
+		synctest.Test(t, func(t *testing.T) {
+			n, apply, p, good := threeSegments(t)
+			defer closeBoth(n)
+			apply(topicSet("a", replicas, "*"))
+			for _, quota := range []*throttle{n[1].leaderQuota, n[2].followerQuota} {
+				quota.setRate(100)
+				quota.Record(2000)
+			}
+			flipBit(t, n[2], p[2], 1, 65)
+			if pass(5 * time.Second); p[2].Log().Damages() == nil {
+				t.Errorf("the repair ignores %s", replicas)
+			}
+			pass(30 * time.Second)
+			healed(t, n[2], p[2], good)
+		})
+	}
+}
+
+// A controller before 0.7 removes a yielding leader from the ISR. It can rejoin immediately.
+func TestYieldedLeaderReportsItsDirectoryAgain(t *testing.T) {
+	for _, change := range []metadata.Record{leaves(1, 2), leaves(1, model.NoBroker)} {
+		synctest.Test(t, func(t *testing.T) {
+			n, apply, p, _ := threeSegments(t)
+			defer closeBoth(n)
+			flipBit(t, n[1], p[1], 1, 65)
+			flipBit(t, n[2], p[2], 1, 65)
+			if pass(5 * time.Second); !strings.Contains(n[1].take(), "assign 0 to 100") {
+				t.Fatal("the leader does not yield")
+			}
+			apply(change)
+			pass(time.Second)
+			if dir, _ := n[1].dirq.outcome(idOf(p[1])); dir != dirID(1) || p[1].LogEnd() != 30 {
+				t.Errorf("the controller has the directory %s, and the log ends at %d", dir, p[1].LogEnd())
+			}
+		})
+	}
+}
+
+func TestCleanerReportsTheCorruptSegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, apply, p, _ := threeSegments(t, func(c *Config) { c.Disks.ScrubRate = 0 })
+		defer closeBoth(n)
+		flipBit(t, n[2], p[2], 1, 65)
+		apply(topicSet("a", "cleanup.policy", "compact"))
+		pass(time.Minute)
+		_, suspended := n[2].Cleaning()
+		if r := n[2].RepairProgress(p[2].TP()); r.Finished.IsZero() || r.Defect.From != 10 || suspended != nil {
+			t.Errorf("%+v; compaction is suspended for %v", r, suspended)
+		}
+	})
+}
+
+func TestCorruptionIsKnownAfterARestart(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			fs, records := vfs.NewMem(), append(cluster(), topic("a"), part("a", 0, 1, 1))
+			n := start(t, fs, 1, func(c *Config) { c.Disks.ScrubRate = 1 << 30 })
+			n.apply(t, true, records...)
+			n.produce(t, tpOf("a", 0), 20)
+			flipBit(t, n, n.at(t, "a", 0), 0, 65)
+			if pass(3 * time.Second); !clean {
+				fs = fs.CrashClone(0, 1)
+			}
+			n.Broker.Close(clean, 1)
+
+			n = start(t, fs, 1, nil)
+			defer n.Broker.Close(false, 0)
+			if n.apply(t, true, records...); n.at(t, "a", 0).LogEnd() != 20 || len(n.StartGaps()) != 1 {
+				t.Errorf("clean %t: the log ends at %d, and the heartbeat lists %v", clean, n.at(t, "a", 0).LogEnd(), n.StartGaps())
+			}
+		})
+	}
+}

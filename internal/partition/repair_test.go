@@ -1,0 +1,245 @@
+package partition
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/commitlog"
+	"tidemark/internal/model"
+	"tidemark/internal/record"
+	"tidemark/internal/recovery"
+	"tidemark/internal/vfs"
+)
+
+const allSix = "a=1 b=1 c=1 d=1 e=1 f=1"
+
+// repairFrom first lets the replica learn that its leader has the oldest records.
+func repairFrom(sources ...*host) func(*host) {
+	return func(h *host) {
+		h.t.Helper()
+		h.noError(h.p.AppendAsFollower(Replicated{Offset: h.p.LogEnd(), LeaderHW: h.p.LogEnd()}))
+		h.noError(h.p.Repair(sourcesOf(sources...)))
+		if gap, found := h.p.StartGap(); found || h.p.log.EpochAt(0) != 0 {
+			h.t.Fatalf("gap %+v, leader epochs %v", gap, h.p.log.Epochs())
+		}
+	}
+}
+
+func (h *host) wantObstacle(o RepairOptions, want recovery.State) {
+	h.t.Helper()
+	before := h.visible()
+	if err := h.p.Repair(o); RepairObstacle(err) != want {
+		h.t.Fatalf("the repair returns %v, want %s", err, want)
+	}
+	h.wantVisible(before)
+}
+
+// compactUpTo runs one pass of the cleaner for each bound, each after delete.retention.ms.
+func (h *host) compactUpTo(bounds ...model.Offset) *host {
+	for _, bound := range bounds {
+		h.now = h.now.Add(48 * time.Hour)
+		_, err := h.p.Compact(commitlog.CompactOptions{Bound: bound, Now: h.now, MapBytes: 1 << 12})
+		h.noError(err)
+	}
+	return h
+}
+
+// altered passes the responses of a source through change.
+func altered(source *host, change func(model.OffsetRange, *model.RangeData)) RepairOptions {
+	return RepairOptions{Sources: []Source{{InSync: true, Read: func(r model.OffsetRange) (model.RangeData, error) {
+		data, err := source.p.ReadRange(0, r)
+		change(r, &data)
+		return data, err
+	}}}}
+}
+
+func TestRepairSurvivesACrashAtEveryStep(t *testing.T) {
+	repair := repairFrom(replicaOf(t, sixRecords))
+	replicaOf(t, sixRecords).corruptAt(1, 3).sweepCrashes(repair, "a=1 ? c=1 ? e=1 f=1", allSix)
+	replicaOf(t, sixRecords).corruptAt(5).sweepCrashes(repair, "a=1 b=1 c=1 d=1 e=1 ?", allSix)
+	replicaOf(t, sixRecords).loseSegments(1, 4).withSmallSegments().sweepCrashes(repair, "a=1 ? ? ? ? f=1", allSix)
+	replicaOf(t, sixRecords).loseSegments(0, 1).withSmallSegments().sweepCrashes(repair, "e=1 f=1", allSix)
+}
+
+func (h *host) withSmallSegments() *host {
+	c := h.p.log.Config()
+	c.SegmentBytes = 150
+	h.p.log.UpdateConfig(c)
+	return h
+}
+
+func TestRepairCopiesOnlyTheDamagedBatch(t *testing.T) {
+	words := strings.Repeat("a=1 b=1 c=1 | ", 50)
+	h, copied, laterReads := replicaOf(t, words).corruptAt(1), 0, 0
+	h.fail = func(op vfs.Op) error {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".log") && op.Name != h.segmentFile(0) {
+			laterReads++
+		}
+		return nil
+	}
+	h.noError(h.p.Repair(altered(replicaOf(t, words), func(_ model.OffsetRange, d *model.RangeData) { copied += len(d.Records) })))
+	if copied != len(batchOfWord("b=1")) || laterReads > 0 || h.p.log.Damages() != nil {
+		t.Errorf("%d bytes copied, %d reads of later segments, damage %v", copied, laterReads, h.p.log.Damages())
+	}
+}
+
+func TestRepairStagesALargeCopyOnDisk(t *testing.T) {
+	words := strings.ReplaceAll(sixRecords, "=1", "=1"+strings.Repeat(".", 600<<10))
+	h := replicaOf(t, words).loseSegments(1)
+	repairFrom(replicaOf(t, words))(h)
+	h.wantVisible(allSix)
+	if names, _ := h.fs.Names(h.p.log.Dir()); strings.Contains(fmt.Sprint(names), "tidemark.repair") {
+		t.Errorf("the directory has %v", names)
+	}
+}
+
+func TestReplicasWithDifferentDamageHealEachOther(t *testing.T) {
+	a, b, c := replicaOf(t, sixRecords).loseSegments(1), replicaOf(t, sixRecords).corruptAt(1, 3), replicaOf(t, sixRecords).corruptAt(2)
+	repairFrom(b, c)(a)
+	repairFrom(c)(b)
+	a.wantVisible(allSix)
+	b.wantVisible(allSix)
+}
+
+func TestFalseAlarmNeedsNoSource(t *testing.T) {
+	h := replicaOf(t, sixRecords)
+	undo := h.flip(2)
+	_, err := h.p.log.Verify(2)
+	h.noError(err)
+	undo()
+	repairFrom()(h)
+	h.wantVisible(allSix)
+}
+
+func TestRepairRejectsABadCopy(t *testing.T) {
+	source := replicaOf(t, sixRecords)
+	for _, change := range []func(model.OffsetRange, *model.RangeData){
+		func(_ model.OffsetRange, d *model.RangeData) { d.Records[len(d.Records)-1] ^= 1 },
+		func(r model.OffsetRange, d *model.RangeData) { record.Batch(d.Records).Stamp(r.From, 1) },
+		func(r model.OffsetRange, d *model.RangeData) { record.Batch(d.Records).Stamp(r.From+1, 0) },
+		func(_ model.OffsetRange, d *model.RangeData) { d.Records = record.Batch(d.Records).Emptied() },
+		func(_ model.OffsetRange, d *model.RangeData) { d.Records = nil },
+	} {
+		replicaOf(t, sixRecords).corruptAt(2, 3).wantObstacle(altered(source, change), recovery.NoSource)
+	}
+}
+
+func TestTruncationVoidsARepair(t *testing.T) {
+	h := replicaOf(t, sixRecords).corruptAt(2)
+	err := h.p.Repair(altered(replicaOf(t, sixRecords), func(model.OffsetRange, *model.RangeData) { h.noError(h.p.TruncateTo(0, 5)) }))
+	if h.wantVisible("a=1 b=1 ? d=1 e=1"); !errors.Is(err, commitlog.ErrInterrupted) {
+		t.Error(err)
+	}
+}
+
+type sizedDisk struct {
+	vfs.FS
+	free *uint64
+}
+
+func (d sizedDisk) DiskFree(string) (free, total uint64, err error) { return *d.free, 1 << 20, nil }
+
+func TestFullDiskDelaysARepair(t *testing.T) {
+	h, source, free := replicaOf(t, sixRecords).corruptAt(2), replicaOf(t, sixRecords), uint64(1000)
+	h.noError(h.p.Close(true))
+	h.change = func(o *Options) { o.LogOptions.FS = sizedDisk{o.LogOptions.FS, &free} }
+	h.open(true, 6)
+	h.follow(0)
+	h.wantObstacle(sourcesOf(source), recovery.NoSpace)
+	free = 1 << 19
+	repairFrom(source)(h)
+	h.wantVisible(allSix)
+}
+
+// The replica restarts without snapshots, so that its replay steps over the damage, and then stores the result.
+func TestRepairCorrectsWhatAReplayHasMissed(t *testing.T) {
+	const words = "+a=1 commit | b=1 | +c=1 | abort +d=1 commit | e=1"
+	for _, at := range []model.Offset{1, 3, 4, 6} {
+		h := replicaOf(t, words).corruptAt(at)
+		disk := h.fs.Clone()
+		names, _ := disk.Names(h.p.log.Dir())
+		for _, name := range names {
+			if strings.HasSuffix(name, ".snapshot") || strings.HasSuffix(name, ".txnindex") {
+				h.noError(disk.Remove(h.p.log.Dir() + "/" + name))
+			}
+		}
+		h = h.reopened(disk, false)
+		h.visible()
+		h.noError(h.p.log.Roll())
+		h.sweepCrashes(repairFrom(replicaOf(t, words)), "", "a=1 b=1 d=1 e=1")
+	}
+}
+
+const deletedKey = "a=1 | gone=1 b=1 | +x=1 | abort gone= | c=1 | d=1 | e=1"
+
+func TestRepairOfACompactedBatchByItsChecksum(t *testing.T) {
+	h := replicaOf(t, deletedKey).compactUpTo(6, 7)
+	var before, after bytes.Buffer
+	_, err := h.p.log.Copy(0, 1<<20, &before)
+	h.noError(err)
+	repairFrom(replicaOf(t, deletedKey).corruptAt(7))(h.corruptAt(2))
+	if _, err := h.p.log.Copy(0, 1<<20, &after); err != nil || !bytes.Equal(before.Bytes(), after.Bytes()) {
+		t.Errorf("the log has changed to %q: %v", h.visible(), err)
+	}
+}
+
+func TestRepairBringsBackNoDeletedKey(t *testing.T) {
+	const compacted = "a=1 b=1 c=1 d=1 e=1"
+	purged := func() *host { return replicaOf(t, deletedKey).withSmallSegments().compactUpTo(6, 7) }
+
+	// The source still has the value, so the replica needs the tombstone again, and its cleaner must read that.
+	h := purged()
+	h.wantVisible(compacted)
+	h.eraseAt(2)
+	h.sweepCrashes(repairFrom(replicaOf(t, deletedKey)), "a=1 ? ? c=1 d=1 e=1", "a=1 gone=1 b=1 gone= c=1 d=1 e=1")
+	if h.lowered == 0 || h.p.log.FirstDirty() != 0 || h.p.log.Compaction() != (model.Compaction{}) {
+		t.Errorf("the log counts as compacted: %+v", h.p.log.Compaction())
+	}
+
+	// The source has purged the tombstone, so the replica must lose the value too.
+	source := purged()
+	h = replicaOf(t, deletedKey).corruptAt(5)
+	h.sweepCrashes(repairFrom(source), "a=1 gone=1 b=1 ? c=1 d=1 e=1", compacted)
+	if got, want := h.p.log.Compaction(), source.p.log.Compaction(); got != want {
+		t.Errorf("compaction state %+v, want %+v", got, want)
+	}
+
+	h = purged().loseSegments(0)
+	repairFrom(replicaOf(t, deletedKey))(h)
+	h.wantVisible("a=1 gone=1 b=1 gone= c=1 d=1 e=1")
+}
+
+// eraseAt destroys a batch together with its checksum.
+func (h *host) eraseAt(at model.Offset) {
+	slice, err := h.p.log.Read(at, at+1, 0, true)
+	h.noError(err)
+	defer slice.Release()
+	f, pos, n := slice.FileRange()
+	_, err = f.WriteAt(make([]byte, n), pos)
+	h.noError(errors.Join(err, f.Sync()))
+	_, err = h.p.log.Verify(at)
+	h.noError(err)
+	h.p.log.RecordDamage()
+}
+
+func TestWideCopyNeedsAStableSource(t *testing.T) {
+	for name, change := range map[string]func(h, source *host, d *model.RangeData){
+		"purges":           func(_, source *host, _ *model.RangeData) { source.compactUpTo(6, 7) },
+		"lacks offsets":    func(_, _ *host, d *model.RangeData) { d.Records, d.Resume = nil, 3 },
+		"is not caught up": func(_, _ *host, d *model.RangeData) { d.HighWatermark = 1 },
+		"is old and slow":  func(h, _ *host, d *model.RangeData) { d.Compaction, h.now = nil, h.now.Add(48*time.Hour) },
+	} {
+		t.Log(name)
+		h, source := replicaOf(t, deletedKey).compactUpTo(6, 7), replicaOf(t, deletedKey)
+		h.eraseAt(2)
+		h.wantObstacle(altered(source, func(r model.OffsetRange, d *model.RangeData) {
+			if r == (model.OffsetRange{From: 1, To: 8}) { // the response with the deleted value
+				change(h, source, d)
+			}
+		}), recovery.NoSource)
+	}
+}
