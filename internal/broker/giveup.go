@@ -55,5 +55,6 @@ func (b *Broker) runGiveUp(h *hosted, job *giveUpJob) {
 	if err != nil {
 		job.result.Error = err.Error()
 	}
+	time.AfterFunc(giveUpPatience, func() { h.givingUp.CompareAndSwap(job, nil) }) // the client may be gone
 	b.repairs.wake()
 }

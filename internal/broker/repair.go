@@ -25,6 +25,7 @@ type repairs struct {
 	b       *Broker
 	kick    chan struct{}
 	slots   chan struct{}                        // holds a token for each running copy
+	large   chan struct{}                        // see partition.RepairOptions.LargeCopies
 	gaps    atomic.Pointer[[]recovery.ListedGap] // see StartGaps
 	checks  atomic.Pointer[recovery.FileChecks]  // see FileChecks
 	listing sync.Mutex                           // keeps an older list from overwriting gaps
@@ -33,7 +34,8 @@ type repairs struct {
 // replicaRepair is one replica's state machine. Fetchers update it too, so apply cannot guard it.
 type replicaRepair struct {
 	sync.Mutex
-	machine *recovery.Repair // nil until the replica has had a defect
+	machine  *recovery.Repair // nil until the replica has had a defect
+	reported string           // the last error in the journal; only the running copy uses it
 }
 
 // update runs change under the lock.
@@ -71,7 +73,7 @@ func (b *Broker) RepairProgress(tp model.TopicPartition) recovery.Progress {
 }
 
 func newRepairs(b *Broker) *repairs {
-	return &repairs{b: b, kick: make(chan struct{}, 1), slots: make(chan struct{}, copiesMax)}
+	return &repairs{b: b, kick: make(chan struct{}, 1), slots: make(chan struct{}, copiesMax), large: make(chan struct{}, copiesMax/2)}
 }
 
 func (r *repairs) wake() {
@@ -209,8 +211,11 @@ func (b *Broker) copyMissing(h *hosted) {
 	case <-b.ctx.Done():
 		return
 	}
-	began, before := time.Now(), h.repair.progress()
+	began, before, start := time.Now(), h.repair.progress(), h.P.LogStart()
 	err := b.withSources(h, h.P.Repair)
+	if h.P.LogStart() < start {
+		b.restartFetcher(h)
+	}
 	obstacle := partition.RepairObstacle(err)
 	d := before.Defect
 	_, remains := h.Defects().Find(func(o recovery.Defect) bool { return o.Kind == d.Kind && o.From == d.From && o.To == d.To })
@@ -221,11 +226,26 @@ func (b *Broker) copyMissing(h *hosted) {
 		e := b.event(journal.ReplicaRecovered, h.P.TP(), "repaired", fmt.Sprintf("offsets %d to %d", d.From, d.To-1))
 		e.Offset, e.LogEnd, e.HighWatermark = d.From, h.P.LogEnd(), h.P.HighWatermark()
 		b.cfg.Events.Emit(e)
-	case obstacle != before.State && b.ctx.Err() == nil:
+	case b.ctx.Err() != nil:
+	case obstacle != before.State, obstacle == recovery.NoSource && err.Error() != h.repair.reported:
+		h.repair.reported = err.Error()
 		b.journalRepair(h, obstacle, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	h.repair.update(func(r *recovery.Repair) { r.Copied(obstacle, time.Since(began), time.Now()) })
 	b.repairs.wake()
+}
+
+// restartFetcher shows the leader a lower log start offset, because incremental fetches omit an idle partition.
+func (b *Broker) restartFetcher(h *hosted) {
+	tp := h.P.TP()
+	b.cfg.Fetchers.Remove([]model.TopicPartition{tp}) // may wait for the disk
+	b.apply.Lock()
+	defer b.apply.Unlock()
+	if h = b.apply.hosted[tp]; h != nil { // the topic may have been created again
+		if _, ok := b.appliedState(h); ok {
+			b.startFetchers(b.Image(), h)
+		}
+	}
 }
 
 // trimSetAside deletes the segments that a repair by release 0.5 or 0.6 has truncated, as the replica catches up.

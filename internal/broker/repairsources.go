@@ -23,7 +23,7 @@ func (b *Broker) withSources(h *hosted, patch func(partition.RepairOptions) erro
 	if !ok {
 		return partition.ErrUnknownPartition
 	}
-	o := partition.RepairOptions{Replacing: h.KeepDamaged}
+	o := partition.RepairOptions{Replacing: h.KeepDamaged, LargeCopies: b.repairs.large}
 	for _, id := range slices.Concat(mp.ISR, mp.Replicas) {
 		if id == b.cfg.Self || slices.ContainsFunc(o.Sources, func(s partition.Source) bool { return s.Broker == id }) {
 			continue
@@ -35,10 +35,10 @@ func (b *Broker) withSources(h *hosted, patch func(partition.RepairOptions) erro
 		}
 		o.Sources = append(o.Sources, partition.Source{Broker: id, InSync: slices.Contains(mp.ISR, id), Read: s.read})
 	}
-	h.ReportCorruption()
+	h.ReviewDamage()
 	err := patch(o)
 	perform(h.P)
-	h.Patched()
+	h.ReviewDamage()
 	return err
 }
 
@@ -81,6 +81,9 @@ func (s *repairSource) read(r model.OffsetRange) (model.RangeData, error) {
 func (s *repairSource) pause(d time.Duration) {
 	select {
 	case <-time.After(d):
+		if hosted, _ := s.b.Partition(s.p.TP()); hosted != s.p {
+			s.err = partition.ErrNotHosted
+		}
 	case <-s.b.ctx.Done():
 		s.err = s.b.ctx.Err()
 	}

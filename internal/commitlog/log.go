@@ -41,7 +41,7 @@ type Log struct {
 	// removedStart is set by Open: see RemovedWhileClosed.
 	removedStart Hole
 	segmentList  segmentList
-	skipped      []Hole // set by Open: see skipFormat
+	skipped      atomic.Pointer[[]model.OffsetRange] // immutable; see skipFormat
 
 	damageRecord atomic.Value // the string in the file damageRecordName
 	patching     atomic.Bool  // see Patch

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/model"
 	"tidemark/internal/record"
+	"tidemark/internal/vfs"
 )
 
 // Patch replaces ranges of offsets in a run of closed segments, while appends and reads continue. The caller completes a
@@ -47,6 +48,9 @@ func (l *Log) PatchSegment(base model.Offset, writes sync.Locker) (*Patch, error
 func (l *Log) rollBeyond(off model.Offset, writes sync.Locker) error {
 	if l.active().base > off {
 		return nil
+	}
+	if err := l.checkSpace(0); err != nil { // a failed roll would fail the log
+		return err
 	}
 	writes.Lock()
 	defer writes.Unlock()
@@ -102,6 +106,23 @@ func (p *Patch) Damages() []Damage {
 // CopyDamaged writes up to limit bytes of one of Damages.
 func (p *Patch) CopyDamaged(w io.Writer, d Damage, limit int64) error {
 	return p.run[floorSegment(p.run, d.Segment)].copyTo(w, d.Position, min(d.End-d.Position, limit))
+}
+
+// MarkGivenUp records the offsets of the run that an operator has given up, so that no replica takes them for a gap of
+// compaction. It precedes Prepare.
+func (p *Patch) MarkGivenUp(ranges []model.OffsetRange) error {
+	return p.whileCurrent(func() error {
+		for _, r := range ranges {
+			if !r.Overlaps(model.OffsetRange{From: p.base, To: p.upper}) || p.l.isSkipped(r.From, r.To) {
+				continue
+			}
+			if err := vfs.WriteFileAtomic(p.l.fs, p.l.file(Hole(r).SkipFile()), nil); err != nil {
+				return ioError(err)
+			}
+			p.l.noteSkipped(Hole(r))
+		}
+		return nil
+	})
 }
 
 // checkCurrentLocked fails if retention or a truncation has changed the run. The caller holds mu.
@@ -225,7 +246,16 @@ func (p *Patch) write() (cleanOutput, error) {
 	}
 	w.changed = true
 	out := cleanOutput{w}
-	err = p.each((*staging).drain, out.put)
+	checked := int64(0)
+	err = p.each((*staging).drain, func(b record.Batch) error {
+		if c.rep.BytesWritten > checked { // other writers share the free space
+			checked = c.rep.BytesWritten
+			if err := l.checkSpace(0); err != nil {
+				return err
+			}
+		}
+		return out.put(b)
+	})
 	if err == nil && out.last().end < p.upper {
 		err = out.put(l.placeholder(p.upper - 1))
 	}

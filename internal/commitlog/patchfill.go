@@ -31,6 +31,7 @@ type Fill struct {
 	proof          Proof
 	from, next, to model.Offset
 	end            model.Offset // of the last batch, or from
+	committed      model.Offset
 	staged         staging
 
 	damage Damage
@@ -49,6 +50,9 @@ func (p *Patch) Fill(d Damage, proof Proof) *Fill {
 	p.partial = p.partial || f.from < f.next
 	return f
 }
+
+// SetCommitted states the high watermark of the in-sync replica that supplies the next batches, or 0 for any other source.
+func (f *Fill) SetCommitted(hw model.Offset) { f.committed = hw }
 
 // Missing returns the offsets that the fill still needs.
 func (f *Fill) Missing() (from, to model.Offset) { return f.next, f.to }
@@ -85,6 +89,10 @@ func (f *Fill) checkOffsets(b record.Batch) error {
 // hasEpochOf applies log matching: two logs with the same leader epoch at an offset have the same record there.
 func (f *Fill) hasEpochOf(b record.Batch) bool {
 	own := f.p.l.EpochAt(b.LastOffset())
+	// Epochs that were rebuilt from the damaged log do not show where in the range one begins.
+	if b.NextOffset() <= f.committed && f.p.l.EpochAt(f.from-1) <= b.LeaderEpoch() && b.LeaderEpoch() <= f.p.l.EpochAt(f.to) {
+		return true
+	}
 	return b.Legacy() || own == b.LeaderEpoch() || own == model.NoLeaderEpoch
 }
 

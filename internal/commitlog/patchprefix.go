@@ -57,6 +57,11 @@ func (p *PrefixPatch) Add(b record.Batch) error {
 	}
 	// An epoch of this log can begin in a gap, before its first batch, so a restored batch can have a lower one.
 	epoch, own, previous := b.LeaderEpoch(), p.l.EpochAt(max(b.LastOffset(), p.start)), epochAt(p.epochs, b.LastOffset())
+	if i := floorSegment(p.run, b.LastOffset()); i >= 0 {
+		if d, damaged := p.run[i].damageAt(b.LastOffset()); damaged { // as in Fill.hasEpochOf
+			own = p.l.EpochAt(d.Next)
+		}
+	}
 	if epoch >= 0 && (epoch < previous || own >= 0 && epoch > own) {
 		return fmt.Errorf("offset %d has leader epoch %d, outside [%d, %d]: %w", b.LastOffset(), epoch, previous, own, ErrUnproven)
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // A replay that has stepped over damage may have missed a marker or the start of a transaction. The later snapshots, the
-// later transaction indexes and the owner's producer state are then wrong. They are corrected before the swap: the
-// result is also right for the damaged log, and after a crash the damage is still there to cause another attempt.
+// later transaction indexes and the owner's producer state are then wrong. They are corrected before the swap, so that
+// after a crash the damage is still there to cause another attempt.
 
 // Producers is a producer state that the log's owner builds for a Patch.
 type Producers interface {
@@ -141,6 +141,9 @@ func (r *patchReplay) replayClosed(at model.Offset) (_ model.Offset, settled boo
 		if i < 0 || v[i].base != at {
 			return at, false, fmt.Errorf("segment %d has left the log: %w", at, ErrInterrupted)
 		}
+		if r.mayLackMarker(at) {
+			return at, true, nil
+		}
 		replayed := r.producers.Snapshot()
 		if stored, ok := r.l.readSnapshot(at); !ok || !snapshotsAgree(stored, replayed) {
 			r.corrected[at] = replayed
@@ -155,6 +158,16 @@ func (r *patchReplay) replayClosed(at model.Offset) (_ model.Offset, settled boo
 		}
 		at = v[i+1].base
 	}
+}
+
+// mayLackMarker reports whether an open transaction may have ended in offsets below end that were given up.
+func (r *patchReplay) mayLackMarker(end model.Offset) bool {
+	for _, first := range r.scan.open.first {
+		if r.l.skipsAny(first, end) {
+			return true
+		}
+	}
+	return false
 }
 
 // spansRun reports whether a transaction of the run is open. Compaction may have dropped its entry from a later index.

@@ -13,7 +13,7 @@ import (
 
 // A listed segment (segmentlist.go) that is shortened, or missing between two others, is damage. If no replica has it, an
 // operator gives its offsets up with an empty file named skipFormat: DeleteRecords would take the older records too, and
-// compacted topics reject it.
+// compacted topics reject it. A Patch that gives offsets up creates the same file.
 const (
 	skipPrefix = "tidemark.skip-"
 	skipFormat = skipPrefix + "%d-%d"
@@ -34,15 +34,32 @@ func (ld *loader) findSkipped() {
 		}
 		var h Hole
 		if _, err := fmt.Sscanf(name, skipFormat, &h.From, &h.To); err == nil && h.SkipFile() == name {
-			ld.skipped = append(ld.skipped, h)
-			ld.postdate(name)
+			ld.noteSkipped(h)
 		}
 	}
 }
 
+func (l *Log) noteSkipped(h Hole) {
+	l.skipped.Store(new(append(slices.Clone(l.GivenUp()), model.OffsetRange(h))))
+	l.postdate(h.SkipFile())
+}
+
+// GivenUp returns the offsets that an operator has given up. The caller must not change them. Safe for concurrent use.
+func (l *Log) GivenUp() []model.OffsetRange {
+	if list := l.skipped.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// skipsAny reports whether an operator has given up any offset in [from, to).
+func (l *Log) skipsAny(from, to model.Offset) bool {
+	return slices.ContainsFunc(l.GivenUp(), model.OffsetRange{From: from, To: to}.Overlaps)
+}
+
 // isSkipped reports whether an operator has given up the offsets from off to the segment at next.
 func (l *Log) isSkipped(off, next model.Offset) bool {
-	return slices.ContainsFunc(l.skipped, func(h Hole) bool { return h.From <= off && next <= h.To })
+	return slices.ContainsFunc(l.GivenUp(), func(h model.OffsetRange) bool { return h.From <= off && next <= h.To })
 }
 
 // wasRemoved reports whether another program, and no crash, has left the hole [end, next).

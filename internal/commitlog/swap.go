@@ -52,7 +52,7 @@ func (l *Log) swapIn(group []*segment, out cleanOutput) error {
 	err := l.fs.SyncDir(l.Dir())
 	if err == nil {
 		l.switchTo(group, out.segments())
-		err = l.swapFiles(group, out.segments())
+		err = l.swapFiles(group, out)
 	}
 	if err != nil {
 		l.mu.Lock()
@@ -104,12 +104,12 @@ func (l *Log) switchTo(group, cleaned []*segment) {
 }
 
 // swapFiles gives the files of the new segment their names.
-func (l *Log) swapFiles(group, cleaned []*segment) error {
-	v := l.segments()
+func (l *Log) swapFiles(group []*segment, out cleanOutput) error {
+	v, cleaned := l.segments(), out.segments()
 	end := l.upperOf(v, floorSegment(v, cleaned[len(cleaned)-1].base), l.End())
 	for i, g := range group {
 		// Later passes would fill the limit with copies of the same records.
-		if upper := l.upperOf(group, i, end); upper > l.FirstDirty() && len(g.damaged()) == 0 {
+		if upper := l.upperOf(group, i, end); upper > l.FirstDirty() && !out[0].c.patch {
 			if err := l.keep(g, upper); err != nil {
 				return err
 			}

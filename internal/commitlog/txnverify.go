@@ -145,10 +145,18 @@ func (c *abortScan) merge(have []AbortedTxn) []AbortedTxn {
 			all = append(all, h)
 		case wanted && fits && h.First <= all[i].First && h.LSO <= all[i].LSO:
 			all[i] = h
+		case wanted && fits && c.mayHaveMissed(all[i].First, h.First): // the previous marker
+			all[i] = h
 		}
 	}
 	slices.SortFunc(all, byMarker)
 	return all
+}
+
+// mayHaveMissed reports whether offsets in [from, to) were given up, or are damaged in the scanned segment.
+func (c *abortScan) mayHaveMissed(from, to model.Offset) bool {
+	d := c.s.damageFrom(from)
+	return c.l.skipsAny(from, to) || d != nil && max(d.After, from) < to
 }
 
 func byMarker(a, b AbortedTxn) int { return cmp.Compare(a.Last, b.Last) }

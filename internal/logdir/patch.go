@@ -39,8 +39,8 @@ func (r *Replica) KeepDamaged(patch *commitlog.Patch) {
 	}
 }
 
-// Patched follows an attempt to patch the log, which may have removed damage or found more.
-func (r *Replica) Patched() {
+// ReviewDamage records and reports the damage that a read or a patch has found, and forgets what a patch has removed.
+func (r *Replica) ReviewDamage() {
 	if !r.Dir().ds.hosts(r) {
 		return
 	}

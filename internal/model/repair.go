@@ -8,6 +8,12 @@ type OffsetRange struct {
 	To   Offset `json:"to"`
 }
 
+// Overlaps reports whether the ranges have an offset in common.
+func (r OffsetRange) Overlaps(o OffsetRange) bool { return max(r.From, o.From) < min(r.To, o.To) }
+
+// Within reports whether o has all offsets of r.
+func (r OffsetRange) Within(o OffsetRange) bool { return o.From <= r.From && r.To <= o.To }
+
 // RangeRead requests records from another replica, which need not lead. It is not a fetch position.
 type RangeRead struct {
 	TopicID   TopicID     `json:"topicId"`
@@ -21,9 +27,10 @@ type RangeData struct {
 	// Records begin with the batch that has the first offset, or with the next one after a gap, even beyond the range.
 	Records []byte `json:"-"`
 	// Resume is set if there are no Records: the replica lacks the offsets below it.
-	Resume        Offset `json:"resume"`
-	HighWatermark Offset `json:"highWatermark"`
-	Damaged       bool   `json:"damaged,omitempty"` // the replica has corrupt or removed records anywhere
+	Resume        Offset        `json:"resume"`
+	HighWatermark Offset        `json:"highWatermark"`
+	Damaged       *Offset       `json:"damaged,omitempty"` // the replica's first corrupt or removed offset
+	GivenUp       []OffsetRange `json:"givenUp,omitempty"`
 	// Compaction is nil for Apache Kafka and releases up to 0.6. Cleaned is from before the read, and Purged from after it.
 	Compaction *Compaction `json:"compaction"`
 	// Throttle is how long to wait before repeating the request. The other fields are then unset.

@@ -223,7 +223,7 @@ func (l *Lifecycle) SpaceChanged() { l.wake() }
 // LogsChanged sends a heartbeat now, because LogReports or FileChecks has new entries.
 func (l *Lifecycle) LogsChanged() { l.wake() }
 
-// RepairsArbitrated reports whether the last heartbeat reached a controller that recovery.Arbitrates.
+// RepairsArbitrated reports whether the last heartbeat reached a controller that arbitrates; see recovery.Facts.
 func (l *Lifecycle) RepairsArbitrated() bool { return l.arbitrated.Load() }
 
 // LogsCompared reports whether the active controller elects by best log. It is true before

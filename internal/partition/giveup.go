@@ -34,6 +34,18 @@ func (p *Partition) GiveUp(r model.GiveUp, o RepairOptions) (model.GiveUpResult,
 	return all, nil
 }
 
+// followGiveUp gives up what an operator has given up on another replica, unless a replica may still have it.
+func (p *Partition) followGiveUp(segment model.Offset, confirmed []model.OffsetRange, o RepairOptions) (done bool) {
+	concerns := func(d commitlog.Damage) bool {
+		return d.Segment == segment && slices.ContainsFunc(confirmed, model.OffsetRange{From: d.After, To: d.Next}.Overlaps)
+	}
+	if !slices.ContainsFunc(p.log.Damages(), concerns) {
+		return false
+	}
+	found, err := p.giveUpIn(segment, model.GiveUp{Confirmed: confirmed}, o)
+	return err == nil && len(found.Lost) > 0
+}
+
 func (p *Partition) giveUpIn(segment model.Offset, r model.GiveUp, o RepairOptions) (found model.GiveUpResult, err error) {
 	patch, err := p.log.PatchSegment(segment, &p.appendMu)
 	if err != nil {
@@ -43,7 +55,7 @@ func (p *Partition) giveUpIn(segment model.Offset, r model.GiveUp, o RepairOptio
 	for _, d := range patch.Damages() {
 		err := fillExactly(patch, d, o.Sources)
 		if errors.Is(err, ErrNoSource) {
-			err = salvage(patch.Fill(d, commitlog.EveryOffset), o.Sources, &found)
+			err = p.salvage(patch.Fill(d, commitlog.EveryOffset), o.Sources, &found)
 		}
 		if err != nil {
 			return found, err
@@ -53,6 +65,9 @@ func (p *Partition) giveUpIn(segment model.Offset, r model.GiveUp, o RepairOptio
 		return found, nil
 	}
 	if err := checkConsent(r, found); err != nil {
+		return found, err
+	}
+	if err := patch.MarkGivenUp(found.Lost); err != nil {
 		return found, err
 	}
 	if err := p.install(patch, o); err != nil {
@@ -67,12 +82,12 @@ func (p *Partition) giveUpIn(segment model.Offset, r model.GiveUp, o RepairOptio
 }
 
 // salvage completes a fill with what the sources have, and adds the rest to found.
-func salvage(f *commitlog.Fill, sources []Source, found *model.GiveUpResult) error {
+func (p *Partition) salvage(f *commitlog.Fill, sources []Source, found *model.GiveUpResult) error {
 	for {
 		if err := complete(f, sources); !errors.Is(err, ErrNoSource) {
 			return err
 		}
-		if err := skipUnavailable(f, sources, found); err != nil {
+		if err := p.skipUnavailable(f, sources, found); err != nil {
 			return err
 		}
 	}
@@ -80,11 +95,15 @@ func salvage(f *commitlog.Fill, sources []Source, found *model.GiveUpResult) err
 
 // skipUnavailable gives up a fill's offsets up to the next record that a source has. If that is the record which the fill
 // has rejected, it gives up all of them.
-func skipUnavailable(f *commitlog.Fill, sources []Source, found *model.GiveUpResult) error {
+func (p *Partition) skipUnavailable(f *commitlog.Fill, sources []Source, found *model.GiveUpResult) error {
 	from, end := f.Missing()
 	to := end
+	if err := p.keptElsewhere(from); err != nil {
+		found.Objections = append(found.Objections, Source{Broker: p.self}.unusable(err).Error())
+	}
 	for _, s := range sources {
-		err := s.scan(from, end, func(b record.Batch) error {
+		var last model.RangeData
+		err := s.observed(func(data model.RangeData, _ error) { last = data }).scan(from, end, func(b record.Batch) error {
 			switch {
 			case b.Count() == 0:
 				return nil
@@ -94,6 +113,9 @@ func skipUnavailable(f *commitlog.Fill, sources []Source, found *model.GiveUpRes
 			to = min(to, b.BaseOffset())
 			return errScanned
 		})
+		if err == nil && p.hasCompacted(last, model.OffsetRange{From: from, To: end}) {
+			err = fmt.Errorf("broker %d has compacted offset %d, so a repair can copy its log without a loss", s.Broker, from)
+		}
 		if err != nil {
 			found.Objections = append(found.Objections, err.Error())
 		}
@@ -102,12 +124,20 @@ func skipUnavailable(f *commitlog.Fill, sources []Source, found *model.GiveUpRes
 	return f.GiveUp(to)
 }
 
+// hasCompacted reports whether an intact source lacks a range only because of compaction.
+func (p *Partition) hasCompacted(source model.RangeData, r model.OffsetRange) bool {
+	if len(source.Records) == 0 || source.Damaged != nil || slices.ContainsFunc(source.GivenUp, r.Overlaps) {
+		return false
+	}
+	return p.log.Config().Compact || source.Compaction != nil && source.Compaction.Cleaned > r.From
+}
+
 func checkConsent(r model.GiveUp, found model.GiveUpResult) error {
 	if len(found.Objections) > 0 && !r.Force {
 		return fmt.Errorf("another replica may have the records (%s); restore that replica, or use --force", found.Objections[0])
 	}
 	for _, lost := range found.Lost {
-		if !slices.ContainsFunc(r.Confirmed, func(c model.OffsetRange) bool { return c.From <= lost.From && lost.To <= c.To }) {
+		if !slices.ContainsFunc(r.Confirmed, lost.Within) {
 			return fmt.Errorf("offsets %d to %d were not in the plan; run the command again", lost.From, lost.To-1)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
-	"tidemark/internal/record"
 )
 
 const (
@@ -30,15 +29,18 @@ func (p *Partition) ReadRange(epoch model.LeaderEpoch, r model.OffsetRange) (dat
 		return model.RangeData{Throttle: rangeThrottle}, nil
 	}
 	data.HighWatermark, data.Compaction = p.HighWatermark(), new(p.log.Compaction())
-	data.Damaged = p.log.Damages() != nil
-	data.Records, err = p.readIntact(r)
+	if damages := p.log.Damages(); damages != nil {
+		data.Damaged = &damages[0].After
+	}
+	data.Records, err = p.log.ReadVerified(r.From, r.To, rangeReadBytes)
+	data.GivenUp = p.log.GivenUp()
 	data.Compaction.Purged = p.log.Compaction().Purged
 	switch {
 	case len(data.Records) > 0:
 		p.Sent(p.self, len(data.Records))
 		return data, nil
-	case p.log.IsRemote(r.From):
-		return data, fmt.Errorf("it has offset %d only in tiered storage", r.From)
+	case p.keptElsewhere(r.From) != nil:
+		return data, p.keptElsewhere(r.From)
 	case r.From < p.log.Start():
 		data.Resume = p.log.Start()
 		return data, nil
@@ -52,41 +54,17 @@ func (p *Partition) ReadRange(epoch model.LeaderEpoch, r model.OffsetRange) (dat
 				return data, nil
 			}
 		}
-	case errors.Is(err, commitlog.ErrCorrupt):
-		at, _ := p.log.OverGap(r.From) // r.From itself if the header is unreadable
-		p.suspect(at, SuspectRead)
 	}
 	return data, err
 }
 
-// readIntact returns the first batches of a range, or else the next batch. An error is about what follows them.
-func (p *Partition) readIntact(r model.OffsetRange) ([]byte, error) {
-	slice, err := p.log.Read(r.From, r.To, rangeReadBytes, true)
-	if err == nil && slice.Len() == 0 {
-		slice, err = p.log.Read(r.From, math.MaxInt64, 0, true)
+// keptElsewhere returns an error if the replica may have a copy of an offset outside its local log.
+func (p *Partition) keptElsewhere(off model.Offset) error {
+	switch {
+	case p.log.HasOldLog(), off < p.log.PreRepairEnd():
+		return fmt.Errorf("it may have offset %d in %s/before-*", off, p.log.Dir())
+	case p.log.IsRemote(off), p.log.LogStart() <= off && off < p.log.RemoteEnd():
+		return fmt.Errorf("it has offset %d only in tiered storage", off)
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer slice.Release()
-	records := make([]byte, slice.Len())
-	if _, err := slice.ReadInto(records); err != nil {
-		return nil, err
-	}
-	return intactPrefix(records)
-}
-
-// intactPrefix returns the batches before the first one that is corrupt or incomplete, and the error of that one.
-func intactPrefix(records []byte) ([]byte, error) {
-	for n := 0; n < len(records); {
-		b, _, err := record.Next(records[n:])
-		if err == nil {
-			err = b.CheckCRC()
-		}
-		if err != nil {
-			return records[:n], fmt.Errorf("%w: %w", commitlog.ErrCorrupt, err)
-		}
-		n += len(b)
-	}
-	return records, nil
+	return nil
 }

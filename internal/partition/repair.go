@@ -18,14 +18,29 @@ type RepairOptions struct {
 	Sources []Source // all other replicas, the preferred one first
 	// Replacing is called before the patch removes its damaged bytes from the log. It may be nil.
 	Replacing func(*commitlog.Patch)
+	// LargeCopies holds a token for each copy of many segments, so that these cannot delay all others. It may be nil.
+	LargeCopies chan struct{}
 }
 
 // Repair copies the records that the log lacks from the sources, in any role and while appends continue. It repairs each
 // segment that it can, and an error leaves the others unchanged. Call Perform afterwards.
 func (p *Partition) Repair(o RepairOptions) (err error) {
 	defer p.checkLogFailure()
+	o.Sources = slices.Clone(o.Sources)
+	givenUp := make([][]model.OffsetRange, len(o.Sources))
+	for i, s := range o.Sources {
+		o.Sources[i] = s.observed(func(data model.RangeData, err error) {
+			if givenUp[i] = data.GivenUp; err != nil { // a failed read is no reason to copy the whole log
+				o.Sources[i].InSync = false
+			}
+		})
+	}
 	for _, base := range p.damagedSegments() {
-		if failed := p.repairSegment(base, o); failed != nil && !errors.Is(err, ErrNoSource) {
+		failed := p.repairSegment(base, o)
+		if errors.Is(failed, ErrNoSource) && p.followGiveUp(base, slices.Concat(givenUp...), o) {
+			continue
+		}
+		if failed != nil && !errors.Is(err, ErrNoSource) {
 			err = failed
 		}
 	}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
@@ -224,6 +225,59 @@ func (h *host) eraseAt(at model.Offset) {
 	_, err = h.p.log.Verify(at)
 	h.noError(err)
 	h.p.log.RecordDamage()
+}
+
+// No checksum covers a base offset, and a wrong one looks like a gap.
+func TestWideCopyFindsACorruptBaseOffset(t *testing.T) {
+	for _, base := range []model.Offset{1, 3, 1 << 40} {
+		h, source := replicaOf(t, deletedKey).compactUpTo(6, 7), replicaOf(t, deletedKey)
+		h.eraseAt(0)
+		slice, err := source.p.log.Read(2, 3, 0, true)
+		h.noError(err)
+		f, pos, _ := slice.FileRange()
+		_, err = f.WriteAt(binary.BigEndian.AppendUint64(nil, uint64(base)), pos)
+		h.noError(err)
+		slice.Release()
+		h.wantObstacle(sourcesOf(source), recovery.NoSource)
+	}
+}
+
+func (h *host) givenUp() *host {
+	_, err := h.p.GiveUp(everything, RepairOptions{})
+	h.noError(err)
+	return h
+}
+
+func TestGivenUpOffsetsAreNoGapOfCompaction(t *testing.T) {
+	h := replicaOf(t, deletedKey).compactUpTo(6, 7)
+	h.eraseAt(0)
+	h.wantObstacle(sourcesOf(replicaOf(t, deletedKey).corruptAt(2).givenUp()), recovery.NoSource)
+
+	incomplete, complete := replicaOf(t, sixRecords).corruptAt(2).givenUp(), replicaOf(t, sixRecords)
+	for want, sources := range map[string][]*host{allSix: {incomplete, complete}, "a=1 b=1 d=1 e=1 f=1": {incomplete}} {
+		for _, h := range []*host{replicaOf(t, sixRecords).loseSegments(1), replicaOf(t, sixRecords).loseSegments(0, 1)} {
+			repairFrom(sources...)(h)
+			h.wantVisible(want)
+		}
+	}
+}
+
+func TestRepairDoesNotReopenAGivenUpTransaction(t *testing.T) {
+	for _, words := range []string{"+a=1 commit b=1 | c=1", "+a=1 commit b=1 +x=1 abort | c=1"} {
+		h := replicaOf(t, words).corruptAt(1).givenUp().corruptAt(2)
+		repairFrom(replicaOf(t, words))(h)
+		h.wantVisible("a=1 b=1 c=1")
+	}
+}
+
+func TestGiveUpObjectsToOtherCopies(t *testing.T) {
+	rebuilding := replicaOf(t, deletedKey)
+	rebuilding.noError(rebuilding.p.startRebuild(0))
+	for _, source := range []*host{rebuilding, replicaOf(t, deletedKey).compactUpTo(6, 7)} {
+		if _, err := replicaOf(t, deletedKey).corruptAt(5).p.GiveUp(everything, sourcesOf(source)); err == nil {
+			t.Error("the tombstone was given up")
+		}
+	}
 }
 
 func TestWideCopyNeedsAStableSource(t *testing.T) {

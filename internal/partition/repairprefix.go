@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"tidemark/internal/commitlog"
@@ -21,19 +22,34 @@ type prefixCopy struct {
 
 	compacted     bool
 	began         time.Time
-	first, latest *model.Compaction // of the source; nil if it reports none
+	first, latest *model.Compaction   // of the source; nil if it reports none
+	givenUp       []model.OffsetRange // by the source
 	transactional bool
+	lastResort    bool // no source has every offset of the lost segments
 }
 
 // repairPrefix tries each source in turn. It returns why if no source is worth an attempt.
 func (p *Partition) repairPrefix(from model.Offset, o RepairOptions, why error) error {
-	for _, s := range o.Sources {
-		if !s.InSync {
-			continue
+	if o.LargeCopies != nil {
+		select {
+		case o.LargeCopies <- struct{}{}:
+			defer func() { <-o.LargeCopies }()
+		default:
+			return errors.Join(why, errors.New("other large copies are running"))
 		}
-		c := prefixCopy{p: p, source: s, from: from, began: p.now()}
+	}
+	var queue []prefixCopy
+	for _, s := range o.Sources {
+		if s.InSync {
+			queue = append(queue, prefixCopy{p: p, source: s, from: from})
+		}
+	}
+	for i := 0; i < len(queue); i++ {
+		c := queue[i]
 		switch err := c.run(o); {
 		case errors.Is(err, errNothingToCopy):
+		case errors.Is(err, errGap):
+			queue = append(queue, prefixCopy{p: p, source: c.source, from: from, lastResort: true})
 		case errors.Is(err, ErrNoSource):
 			why = errors.Join(why, err)
 		default:
@@ -43,9 +59,13 @@ func (p *Partition) repairPrefix(from model.Offset, o RepairOptions, why error) 
 	return why
 }
 
-var errNothingToCopy = errors.New("nothing to copy")
+var (
+	errNothingToCopy = errors.New("nothing to copy")
+	errGap           = errors.New("a gap without compaction")
+)
 
 func (c *prefixCopy) run(o RepairOptions) error {
+	c.began = c.p.now()
 	to, err := c.plan()
 	if err != nil {
 		return err
@@ -57,11 +77,7 @@ func (c *prefixCopy) run(o RepairOptions) error {
 	if end := c.patch.End(); c.p.HighWatermark() < end || c.p.log.Compaction().Cleaned > end {
 		return fmt.Errorf("offset %d is not committed yet, or was just compacted: %w", end-1, commitlog.ErrInterrupted)
 	}
-	err = Source{Broker: c.source.Broker, Read: c.read}.scan(c.from, c.patch.End(), func(b record.Batch) error {
-		c.transactional = c.transactional || b.Transactional()
-		return c.patch.Add(b)
-	})
-	if err != nil {
+	if err := c.copy(); err != nil {
 		return err
 	}
 	if c.patch.Finish(); c.compacted {
@@ -75,6 +91,38 @@ func (c *prefixCopy) run(o RepairOptions) error {
 	return c.lowerStart()
 }
 
+func (c *prefixCopy) copy() error {
+	next, contiguous := c.from, !c.compacted && !c.lastResort
+	err := Source{Broker: c.source.Broker, Read: c.read}.scan(c.from, c.patch.End(), func(b record.Batch) error {
+		if contiguous && (b.BaseOffset() > next || b.Count() == 0) {
+			return errGap
+		}
+		next, c.transactional = b.NextOffset(), c.transactional || b.Transactional()
+		return c.patch.Add(b)
+	})
+	if err == nil && contiguous && next < c.patch.End() {
+		err = errGap
+	}
+	if err != nil {
+		return err
+	}
+	return c.patch.MarkGivenUp(c.givenUp)
+}
+
+// wouldDiscard reports whether this log may have an intact record among offsets that the source has given up.
+func (c *prefixCopy) wouldDiscard(r model.OffsetRange) (found bool) {
+	if r.To = min(r.To, c.patch.End()); r.To <= max(r.From, c.p.log.Start()) {
+		return false
+	}
+	err := c.p.log.Intact(r.From, func(b record.Batch) error {
+		if found = b.BaseOffset() < r.To && b.Count() > 0 && !b.Control(); found || b.NextOffset() >= r.To {
+			return errScanned
+		}
+		return nil
+	})
+	return found || err != nil && !errors.Is(err, errScanned)
+}
+
 // plan queries the source's state, and returns the offset that the copy must reach.
 func (c *prefixCopy) plan() (to model.Offset, err error) {
 	log := c.p.log
@@ -86,26 +134,29 @@ func (c *prefixCopy) plan() (to model.Offset, err error) {
 	c.from, c.first = max(c.from, data.Resume), data.Compaction
 	c.compacted = log.Config().Compact || own.Cleaned > 0 || c.first != nil && c.first.Cleaned > 0
 	damages := log.Damages()
+	if to = start; c.compacted {
+		to = max(to, own.Cleaned)
+		for _, d := range damages {
+			to = max(to, d.Next)
+		}
+	}
 	switch {
-	case c.from > start, c.from == start && (!c.compacted || damages == nil):
+	case log.HasRemoteRange(), c.from > start, c.from == start && (!c.compacted || damages == nil):
 		return 0, errNothingToCopy
-	case data.Damaged && (c.compacted || data.Resume > 0):
+	case data.Damaged != nil && *data.Damaged < to:
 		return 0, c.source.unusable(errors.New("it has corrupt or removed records too"))
-	case !c.compacted:
-		return start, nil
+	case !c.compacted, data.Damaged != nil:
+		return to, nil
 	}
-	to = max(start, own.Cleaned, log.StableBase(min(c.p.HighWatermark(), data.HighWatermark)))
-	for _, d := range damages {
-		to = max(to, d.Next)
-	}
-	return to, nil
+	return max(to, log.StableBase(min(c.p.HighWatermark(), data.HighWatermark))), nil
 }
 
 // read fails unless the response continues the copy. The source's cleaner keeps running, and may remove the tombstone or
 // the marker of a record that is already copied.
 func (c *prefixCopy) read(r model.OffsetRange) (model.RangeData, error) {
 	data, err := c.source.Read(r)
-	c.latest = data.Compaction
+	known := c.givenUp
+	c.latest, c.givenUp = data.Compaction, data.GivenUp
 	slow := c.compacted && c.p.now().Sub(c.began) > c.p.log.Config().DeleteRetention
 	switch {
 	case err != nil:
@@ -113,6 +164,8 @@ func (c *prefixCopy) read(r model.OffsetRange) (model.RangeData, error) {
 		err = fmt.Errorf("it lacks offset %d", r.From)
 	case data.HighWatermark < r.To:
 		err = fmt.Errorf("it has not committed offset %d", r.To-1)
+	case !slices.Equal(known, c.givenUp) && slices.ContainsFunc(c.givenUp, c.wouldDiscard):
+		err = errors.New("it has given up records that this replica has")
 	case c.first == nil || c.latest == nil:
 		if slow {
 			err = errors.New("it runs Apache Kafka or an older release, and the copy takes longer than delete.retention.ms")
@@ -127,7 +180,7 @@ func (c *prefixCopy) read(r model.OffsetRange) (model.RangeData, error) {
 func (c *prefixCopy) installCompacted(o RepairOptions) error {
 	p, end := c.p, c.patch.End()
 	own := p.log.Compaction()
-	copied := model.Compaction{Purged: own.Purged, Cleaned: end}
+	copied := model.Compaction{Purged: end, Cleaned: end} // the worst case
 	if c.first != nil {
 		copied = model.Compaction{Purged: min(cmp.Or(c.latest, c.first).Purged, end), Cleaned: min(c.first.Cleaned, end)}
 	}

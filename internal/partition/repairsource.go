@@ -35,14 +35,14 @@ func (s Source) scan(from, to model.Offset, fn func(record.Batch) error) error {
 		if err != nil {
 			return s.unusable(err)
 		}
-		records, _ := intactPrefix(data.Records) // the next read begins with the batch that has failed
+		records, err := checkedBatches(data)
+		if err != nil {
+			return s.unusable(err)
+		}
 		next := max(from, data.Resume)
 		for b, rest, err := record.Next(records); err == nil && b.NextOffset() > next; b, rest, err = record.Next(rest) {
 			if b.BaseOffset() >= to {
 				return nil
-			}
-			if b.Legacy() && b.NextOffset() > data.HighWatermark { // no leader epoch validates it
-				return s.unusable(fmt.Errorf("it has not committed offset %d", b.LastOffset()))
 			}
 			switch err := fn(b); {
 			case errors.Is(err, errScanned):
@@ -62,8 +62,36 @@ func (s Source) scan(from, to model.Offset, fn func(record.Batch) error) error {
 	return nil
 }
 
+// checkedBatches returns the batches before the first corrupt or incomplete one, with which the next read begins. It rejects
+// impossible offsets, which no checksum covers, and which Apache Kafka and older releases do not check.
+func checkedBatches(data model.RangeData) ([]byte, error) {
+	n, next := 0, model.Offset(0)
+	for b, rest, err := record.Next(data.Records); err == nil && b.CheckCRC() == nil; b, rest, err = record.Next(rest) {
+		committedOnly := b.Legacy() || data.Compaction == nil // no leader epoch validates a legacy batch
+		if b.HeaderOffset() < next || committedOnly && b.NextOffset() > data.HighWatermark {
+			return nil, fmt.Errorf("its batch at offset %d is out of order or not committed", b.HeaderOffset())
+		}
+		n, next = n+len(b), b.NextOffset()
+	}
+	return data.Records[:n], nil
+}
+
+// observed returns a source that also passes each result to see.
+func (s Source) observed(see func(model.RangeData, error)) Source {
+	read := s.Read
+	s.Read = func(r model.OffsetRange) (model.RangeData, error) {
+		data, err := read(r)
+		see(data, err)
+		return data, err
+	}
+	return s
+}
+
 // extend adds to a fill what the source has.
 func (s Source) extend(f *commitlog.Fill) error {
+	if f.SetCommitted(0); s.InSync {
+		s = s.observed(func(data model.RangeData, _ error) { f.SetCommitted(data.HighWatermark) })
+	}
 	from, to := f.Missing()
 	err := s.scan(from, to, func(b record.Batch) error {
 		if err := f.Add(b); err != nil || !f.Complete() {

@@ -7,7 +7,7 @@ import (
 )
 
 // A replica with a defect copies the missing records from the other replicas, and swaps them in. It keeps its log and its place
-// in the ISR, so no attempt can do harm. Repair only decides when to try, and when a leader yields meanwhile.
+// in the ISR, so an attempt needs no permission. Repair only decides when to try, and when a leader yields meanwhile.
 
 // RepairFeature is listed by a broker whose repairs never truncate. It requests model.DamagedDir only to yield a leadership.
 const RepairFeature = "tidemark.repair.copy"

@@ -105,7 +105,7 @@ func emptySegment(t *testing.T, n *cluster.Node, topic string, base int) {
 func TestSegmentsRemovedFromEveryReplica(t *testing.T) {
 	level.Integration(t)
 	c := cluster.New(t, cluster.Options{Nodes: 2, Roles: func(id int) string { return []string{"broker,controller", "broker"}[id-1] }})
-	c.Expect(cluster.Corruption, "skipping the records of a removed segment")
+	c.Expect(cluster.Corruption, cluster.RecordLoss, "skipping the records of a removed segment")
 	removed := map[string][2]int{"leader-first": {1, 2}, "follower-first": {2, 1}, "same": {2, 2}}
 	for topic := range removed {
 		fillKeyedSegments(t, c, topic, 5, map[string]string{"cleanup.policy": "compact"})

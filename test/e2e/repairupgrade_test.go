@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"path/filepath"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -57,8 +58,12 @@ func TestUpgradeFinishesATruncatingRepair(t *testing.T) {
 		map[string]string{"segment.bytes": "1048576", "min.insync.replicas": "1", "leader.replication.throttled.replicas": "*"})
 	values := produceLarge(t, c)
 	good := rawLog(t, c.Node(1))
+	setAside := func(pattern string) bool {
+		names, _ := filepath.Glob(filepath.Join(n.Dir, "orders-0", "before-repair-*", pattern))
+		return names != nil
+	}
 	rot(t, n)
-	wait.Until(t, healed, "the log is truncated", func() bool { return len(glob(t, n, "orders-0", "before-repair-*/*.log")) > 0 })
+	wait.Until(t, healed, "the log is truncated", func() bool { return setAside("*.log") })
 	n.Stop()
 	if len(rawLog(t, n)) >= len(good) {
 		t.Fatal("the repair has finished before the upgrade")
@@ -68,7 +73,7 @@ func TestUpgradeFinishesATruncatingRepair(t *testing.T) {
 	setRate("1000000000")
 	cluster.WaitISR(t, c.Node(1).Addr(), "orders", 2, healed)
 	wait.Until(t, healed, "the log is complete, and no old segment is left", func() bool {
-		return bytes.Equal(rawLog(t, n), good) && len(glob(t, n, "orders-0", "before-repair-*")) == 0
+		return bytes.Equal(rawLog(t, n), good) && !setAside("")
 	})
 	readBack(t, c, values)
 }

@@ -34,23 +34,36 @@ func (s *script) corrupt(n *virtual.Node, value string) {
 	s.awaitEvent(n, journal.ReplicaQuarantined)
 }
 
+// giveUp gives up what no repair has restored within a minute.
+func (s *script) giveUp() {
+	s.Pass(time.Minute)
+	admin := ops.NewAdmin(s.client)
+	plan, err := admin.PlanGiveUp(s.T.Context(), scriptTopic, 0)
+	s.Must(err)
+	s.Must(admin.GiveUp(s.T.Context(), plan, false))
+}
+
 func TestBestLogElectionDuringARepair(t *testing.T) {
 	level.Long(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
 		s := newRepairScript(t)
 		s.create(1, s.a, s.b, s.c)
 		s.Expect(cluster.UnflushedFiles, `below its own high watermark`)
-		s.wantNoLoss(func() {
-			s.write(kgo.AllISRAcks(), "flipped", "later")
-			s.settle()
-			fetches := s.hold(s.b, isReplicaFetch)
-			s.corrupt(s.b, "flipped")
-			s.settle()
-			s.a.CutPower(0)
-			s.c.CutPower(0)
-			s.b.Kill()
-			fetches.Release()
-		})
+		s.Expect(cluster.RecordLoss)
+		s.write(kgo.AllISRAcks(), "flipped")
+		s.write(kgo.AllISRAcks(), "later")
+		s.settle()
+		copies := s.Network.Hold(s.b.Host, hasKey(kmsg.OffsetForLeaderEpoch))
+		s.corrupt(s.b, "flipped")
+		s.a.CutPower(0)
+		s.c.CutPower(0)
+		s.b.Kill()
+		copies.Release()
+		s.a.Start()
+		s.b.Start()
+		s.c.Start()
+		s.giveUp()
+		s.wantRecords("later")
 	})
 }
 
@@ -74,11 +87,7 @@ func TestRepairDoesNotWidenTheDamage(t *testing.T) {
 		s.a.ReplaceDisk()
 		copies.Release()
 		s.a.Start()
-		s.Pass(time.Minute)
-		admin := ops.NewAdmin(s.client)
-		plan, err := admin.PlanGiveUp(t.Context(), scriptTopic, 0)
-		s.Must(err)
-		s.Must(admin.GiveUp(t.Context(), plan, false))
+		s.giveUp()
 		s.awaitISR(s.b, s.a)
 		s.wantRecords(intact...)
 	})
