@@ -141,7 +141,7 @@ type remoteReplica struct {
 	refusals        int32 // to let it join, since it last did or was registered
 	committed       bool  // in the committed ISR
 	maximal         bool  // in the maximal ISR
-	uncompared      bool  // its last fetch was; see ReplicaFetch.uncompared
+	uncompared      bool  // its last fetch could not be checked for divergence
 	joined, left    int   // ISR changes in this epoch
 	lastJoin        time.Time
 	lastLeft        time.Time

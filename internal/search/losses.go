@@ -31,7 +31,7 @@ func (w *world) checkElection(from *metadata.Partition, winner model.BrokerID) {
 }
 
 // endRemovedLeaders stops a leader that a reassignment has removed, and which the election therefore did not wait for.
-// It could still commit on fetches from before the power loss. The search covers the same commit before the election.
+// It could still commit, on earlier fetches, a record that the power loss has destroyed. That is a documented limit.
 func (w *world) endRemovedLeaders() {
 	for _, id := range w.brokers {
 		if !w.assigned(id) {

@@ -58,6 +58,7 @@ func TestThreeReplicas(t *testing.T) {
 	level.Integration(t)
 	searchAll(t, eachAction(3, 1, 2))
 	searchAll(t, []scenario{
+		{"compacted", Bounds{Replicas: 3, Records: 3, Faults: 2, MinISR: 1, Compacted: true, Kinds: []Kind{Crash, PowerLoss}}},
 		{"no-action", Bounds{Replicas: 3, Records: 2, Faults: 2, MinISR: 2, Kinds: anyFault()}},
 		{"stop", Bounds{Replicas: 3, Records: 1, Faults: 2, Actions: 1, MinISR: 2, Kinds: anyFault(Stop)}},
 		{"reassign-crash", Bounds{Replicas: 3, Records: 1, Faults: 2, Actions: 1, MinISR: 2, Kinds: []Kind{Reassign, Crash, PowerLoss}}},
