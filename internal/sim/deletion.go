@@ -33,8 +33,14 @@ func (d *deletion) learned(h *hosted, start model.Offset) {
 	d.known[h.b.id] = max(d.known[h.b.id], start)
 }
 
-// reopened accepts that a crash takes a replica back to its checkpoint, as in Kafka.
-func (d *deletion) reopened(h *hosted) { d.known[h.b.id] = h.b.starts[h.tp] }
+// reopened accepts that a replica is back at its checkpoint after a power loss or a disk error,
+// and after any crash if the deletion ended in its remote range.
+func (d *deletion) reopened(h *hosted) {
+	onlyRemote := h.p.Log().HasRemoteRange() && d.known[h.b.id] <= h.p.LocalStart()
+	if h.b.lostPower || h.b.disk.erred || onlyRemote {
+		d.known[h.b.id] = min(d.known[h.b.id], max(h.b.starts[h.tp], h.p.LogStart()))
+	}
+}
 
 // awaitDeletion waits for the low watermark, as the DeleteRecords API does.
 func (b *broker) awaitDeletion(h *hosted, d partition.Deleted) {
@@ -69,7 +75,7 @@ func (c *checker) deletionConfirmed(h *hosted, done partition.Deleted) {
 }
 
 // deletionStays is ConfirmedDeletionStays: deleted records return only with a leader that has not learned of the deletion,
-// or that crashed before it checkpointed its log start offset.
+// or that could not store its log start offset.
 func (c *checker) deletionStays(h *hosted, d *deletion) {
 	start := h.p.LogStart()
 	d.reached[h.b.id] = max(d.reached[h.b.id], start)

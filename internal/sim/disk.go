@@ -22,6 +22,7 @@ type disk struct {
 	reads  bool  // reads fail, too
 	full   bool  // only the reserve is left
 	aside  bool  // the checker looks: nothing fails
+	erred  bool  // an operation has failed since the logs were last opened
 	failed error // what the running process has met: it ends
 }
 
@@ -34,6 +35,7 @@ func (d *disk) inject(op vfs.Op) error {
 		d.spare--
 		return nil
 	}
+	d.erred = true
 	if op.Kind == vfs.OpWrite && op.Len > 1 {
 		return &vfs.ShortWrite{Done: d.w.rng.IntN(op.Len), Err: d.err}
 	}

@@ -178,7 +178,8 @@ func (b *broker) applyFirst(img *metadata.Image) {
 	b.assign(metadata.Between(metadata.Empty(), img).Topics())
 	b.applyPhase(img)
 	if b.disk.failed == nil {
-		b.lossy, b.lostPower, b.recovering = false, false, false
+		b.lossy, b.recovering = false, false
+		b.lostPower, b.disk.erred = false, false
 		b.setStraysAside()
 	}
 }
