@@ -95,7 +95,7 @@ func (c *checker) ledger(of part) *ledger {
 			deletion: deletion{reached: map[int]model.Offset{}, known: map[int]model.Offset{}},
 		}
 		if c.w.cfg.Compaction {
-			l.table = &table{map[model.Offset]row{}, map[string]model.Offset{}, map[int]model.Offset{}}
+			l.table = &table{map[model.Offset]row{}, map[string]model.Offset{}, map[int]model.Offset{}, map[model.Offset]bool{}}
 		}
 		c.ledgers[of] = l
 	}

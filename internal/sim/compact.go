@@ -49,6 +49,9 @@ func (b *broker) compact() {
 		if rep.RecordsLeft < rep.RecordsRead {
 			w.rare.hit(Compacted)
 			w.logf(&b.node, "compacts %s [%d, %d): %d of %d records left", h.tp, rep.From, rep.To, rep.RecordsLeft, rep.RecordsRead)
+			if flushed := h.p.Log().Flushed(); flushed < rep.To {
+				w.fail("CompactionKeepsTheNewest: %s %s: compacted up to %d, but flushed only up to %d", b.name, h.tp, rep.To, flushed)
+			}
 			w.check.compacted(h)
 		}
 		b.checkpointAll()
@@ -99,6 +102,8 @@ type table struct {
 	rows    map[model.Offset]row
 	newest  map[string]model.Offset // by key
 	reached map[int]model.Offset    // by broker: the highest log end it ever had
+	// replaced has the records that compaction removed for a newer one. A copy of that log lacks them also if it loses the newer one.
+	replaced map[model.Offset]bool
 }
 
 type row struct {
@@ -131,6 +136,7 @@ func (t *table) truncate(end model.Offset) {
 	for off, r := range t.rows { // any order: the highest wins
 		if off >= end {
 			delete(t.rows, off)
+			delete(t.replaced, off)
 		} else {
 			t.newest[r.key] = max(t.newest[r.key], off)
 		}
@@ -160,7 +166,11 @@ func (t *table) thinned(b record.Batch) error {
 // have invariants of their own.
 func (t *table) superseded(from, to model.Offset) error {
 	for off := from; off < to; off++ {
-		if r, ok := t.rows[off]; ok && !r.null && t.newest[r.key] <= off {
+		switch r, ok := t.rows[off]; {
+		case !ok || t.replaced[off]:
+		case t.newest[r.key] > off:
+			t.replaced[off] = true
+		case !r.null:
 			return fmt.Errorf("the last record of key %q, at %d, is gone", r.key, off)
 		}
 	}

@@ -3,6 +3,8 @@ package sim
 import (
 	"runtime/debug"
 	"testing"
+
+	"tidemark/internal/model"
 )
 
 // TestPowerLoss runs only worlds in which crashes lose committed records, from seeds that
@@ -43,6 +45,25 @@ func TestLossWithoutACauseIsAViolation(t *testing.T) {
 		})
 		if err := w.Run(); (err != nil) != hidden || !hidden && w.check.losses.lost == 0 {
 			t.Errorf("cause hidden: %t, lost records: %d, violation: %v", hidden, w.check.losses.lost, err)
+		}
+	}
+}
+
+// A loss makes a key's older record the newest again. It may be missing only if compaction had removed it by then.
+func TestLossOfACompactedKey(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		keys := table{
+			rows:   map[model.Offset]row{0: {key: "k"}, 1: {key: "k"}},
+			newest: map[string]model.Offset{"k": 1}, replaced: map[model.Offset]bool{},
+		}
+		if compacted {
+			if err := keys.superseded(0, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		keys.truncate(1)
+		if err := keys.superseded(0, 1); (err == nil) != compacted {
+			t.Errorf("compacted before the loss: %t, violation: %v", compacted, err)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func (c *checker) deletedKeysStayDeleted(h *hosted) {
 		c.w.fail("DeletedKeysStayDeleted: %s %s: %v", h.b.name, h.tp, err)
 	}
 	for key, next := range last {
-		if at := t.newest[string(rune(key))]; next > 0 && next <= at && at < hw {
+		if at := t.newest[string(rune(key))]; next > 0 && next <= at && at < hw && !t.replaced[at] {
 			c.w.fail("DeletedKeysStayDeleted: %s %s: key %q has its record at %d, but not its tombstone at %d",
 				h.b.name, h.tp, rune(key), next-1, at)
 		}
