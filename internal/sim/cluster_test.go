@@ -38,7 +38,8 @@ func TestCluster(t *testing.T) {
 	}
 	r.run()
 	t.Logf("%s\n%s\n%s", r.summary(), r.losses, r.rare)
-	if missing := r.rare.Missing(); len(missing) > 0 && r.done >= rareSeeds {
+	allEventsPossible := r.first&(tieredSeeds|emptyingSeeds) == 0 // those have no compaction, or no idempotent producers
+	if missing := r.rare.Missing(); len(missing) > 0 && r.done >= rareSeeds && allEventsPossible {
 		t.Errorf("never happened in %d seeds: %v", r.done, missing)
 	}
 }

@@ -226,7 +226,10 @@ func (b *broker) applyPhase(prev *metadata.Image) {
 		case disabling && !begun && !d.CopyBack && existed && leads && epoch == before.LeaderEpoch:
 			w.logf(&b.node, "gives up %s below %d", h.tp, h.p.LocalStart())
 			w.check.deleted(h.part, h.p.LocalStart())
-			b.trouble("begin disabling", h.p.AdvanceLogStartFor(partition.CauseTieringDisabled, epoch, h.p.LocalStart()))
+			err := h.p.AdvanceLogStartFor(partition.CauseTieringDisabled, epoch, h.p.LocalStart())
+			if !errors.Is(err, partition.ErrNotLeader) { // a suspended leader keeps the records
+				b.trouble("begin disabling", err)
+			}
 		case rebuild:
 			w.logf(&b.node, "rebuilds the untiered %s", h.tp)
 			w.store.counts.rebuilt++
