@@ -17,6 +17,9 @@ func (b *broker) runEnabling() {
 	case script.untieredAt == 0:
 		script.untieredAt = w.now
 	case script.EnableAfter > 0 && w.now >= script.untieredAt+script.EnableAfter:
+		for _, of := range w.store.order { // leaders upload their logs again, which counts as progress
+			w.store.of(of).uploaded = 0
+		}
 		w.alterTiering("enable tiering", controller.ConfigOp{Name: "remote.storage.enable", Op: controller.ConfigSet, Value: new("true")})
 	}
 }
