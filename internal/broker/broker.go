@@ -34,6 +34,8 @@ type Fetchers interface {
 	Resume([]model.TopicPartition)
 	// RangeReader reads from the replica of a topic at an address.
 	RangeReader(addr, topic string) fetcher.RangeReader
+	// SetUnreadable replaces the set of replicas to which leaders should direct no consumer.
+	SetUnreadable(map[model.TopicIDPartition]bool)
 	// Resize changes the number of loops per leader.
 	Resize(n int) error
 	Close()

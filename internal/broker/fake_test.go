@@ -244,6 +244,8 @@ func (n *node) role(t *testing.T, tp model.TopicPartition) string {
 	return p.State().Role
 }
 
+func (s *story) SetUnreadable(map[model.TopicIDPartition]bool) {}
+
 func (s *story) RangeReader(string, string) fetcher.RangeReader { return unreachableReplica{} }
 
 type unreachableReplica struct{}

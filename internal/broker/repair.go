@@ -105,12 +105,17 @@ func (r *repairs) run() {
 		}
 		again := r.checkFiles()
 		r.listGaps()
+		unreadable := map[model.TopicIDPartition]bool{}
 		for _, h := range r.b.set.Load().sorted {
 			if h.needsRepair() {
+				if _, found := h.Defects().Unreadable(); found {
+					unreadable[idOf(h.P)] = true
+				}
 				r.b.reconcile(h)
 				again = true
 			}
 		}
+		r.b.cfg.Fetchers.SetUnreadable(unreadable)
 		if tick = nil; again || len(r.b.StartGaps()) > 0 {
 			tick = time.After(recovery.Tick)
 		}

@@ -126,3 +126,21 @@ func TestCorruptionIsKnownAfterARestart(t *testing.T) {
 		})
 	}
 }
+
+func TestLeaderDirectsNoConsumerToADamagedFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, apply, p, good := threeSegments(t)
+		defer closeBoth(n)
+		apply(topicSet("a", followerReplicas, "*"))
+		n[2].followerQuota.setRate(100)
+		n[2].followerQuota.Record(2000)
+		flipBit(t, n[2], p[2], 1, 65)
+		if pass(5 * time.Second); p[1].ReadReplicas(10) != nil {
+			t.Error("the follower is a read replica while its repair waits")
+		}
+		pass(time.Minute)
+		if healed(t, n[2], p[2], good); p[1].ReadReplicas(10) == nil {
+			t.Error("the follower is no read replica after its repair")
+		}
+	})
+}

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"
+	"tidemark/internal/replica"
 	"tidemark/internal/vfs"
 )
 
@@ -27,6 +28,12 @@ type cable struct {
 func (c *cable) Close() error { return nil }
 
 func (c *cable) ReplicaFetch(ctx context.Context, r peer.ReplicaFetch, out *peer.ReplicaFetchResult) error {
+	for _, t := range r.Report.Troubles {
+		p, err := c.to.PartitionByID(model.TopicIDPartition{TopicID: t.ID, Partition: t.Partition})
+		if code := replica.TroubleCode(t.Code); err == nil && code == replica.TroubleUnreadable {
+			p.Troubled(r.Replica, replica.Trouble{Code: code})
+		}
+	}
 	until := time.Now().Add(r.MaxWait)
 	for first := true; ; first = false {
 		*out = peer.ReplicaFetchResult{}

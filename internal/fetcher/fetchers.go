@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/journal"
@@ -160,6 +161,8 @@ type Fetchers struct {
 	cfg     Config
 	watches sync.Map // of *leaderWatch, by model.BrokerID
 	memory  budget
+
+	unreadable atomic.Pointer[map[model.TopicIDPartition]bool] // see SetUnreadable
 
 	bootstraps     sync.WaitGroup
 	bootstrapSlots chan struct{}

@@ -59,6 +59,7 @@ func (l *loop) build(now time.Time) (req peer.ReplicaFetch, wait time.Duration) 
 	if req.Report = l.self.report(now, len(l.mu.parts), held); l.self.untold {
 		req.MaxWait = 0 // the leader waits for the rest: who has no space holds producers up
 	}
+	l.reportUnreadableLocked(&req.Report)
 	// Who waits for less than the leader's long poll isn't kept waiting by it.
 	req.MaxWait = min(req.MaxWait, max(due, time.Millisecond))
 	if l.mu.active == 0 { // it only forgets partitions, and must not delay the next one

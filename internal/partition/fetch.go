@@ -311,7 +311,7 @@ func (p *Partition) ReadReplicas(off model.Offset) []replica.ReadReplica {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l, ok := p.mu.role.(leading); ok {
-		return l.core.ReadReplicas(off)
+		return l.core.ReadReplicas(off, p.now())
 	}
 	return nil
 }

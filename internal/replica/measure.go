@@ -107,6 +107,7 @@ type measurements struct {
 	refused                string
 	trouble                Trouble
 	rejectedAt             time.Time // when the controller refused to let it join
+	unreadableAt           time.Time // of the last TroubleUnreadable
 	sameOffset             int
 	returned               [departuresKept]time.Time // departures that a return followed, newest first
 }
@@ -180,6 +181,10 @@ func (l *Leader) Refused(id model.BrokerID, why string, now time.Time) {
 func (l *Leader) Troubled(id model.BrokerID, t Trouble, sessions SessionTimes, now time.Time) Effects {
 	f := l.find(id)
 	if f == nil {
+		return Effects{}
+	}
+	if t.Code == TroubleUnreadable {
+		f.note().unreadableAt = now
 		return Effects{}
 	}
 	if f.note().trouble = t; t.Code != TroubleNoSpace {

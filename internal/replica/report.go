@@ -40,6 +40,8 @@ const (
 	TroubleRefused
 	// TroubleRange: its position is outside the leader's log.
 	TroubleRange
+	// TroubleUnreadable: it keeps fetching, but consumers cannot read some of its records until a repair.
+	TroubleUnreadable
 )
 
 // Trouble is what a follower says of one partition with which it gets nowhere.

@@ -61,12 +61,19 @@ type ReadReplica struct {
 	LEO model.Offset
 }
 
+// unreadableFor is how long a follower gets no consumers after it has last reported TroubleUnreadable.
+const unreadableFor = 30 * time.Second
+
+func (f *remoteReplica) isUnreadable(now time.Time) bool {
+	return f.seen != nil && now.Before(f.seen.unreadableAt.Add(unreadableFor))
+}
+
 // ReadReplicas lists the members of the committed ISR that hold the record at off: a
 // consumer may read it there as well as here (KIP-392).
-func (l *Leader) ReadReplicas(off model.Offset) []ReadReplica {
+func (l *Leader) ReadReplicas(off model.Offset, now time.Time) []ReadReplica {
 	var out []ReadReplica
 	for i := range l.followers {
-		if f := &l.followers[i]; f.committed && f.leo >= off && f.logStart <= off {
+		if f := &l.followers[i]; f.committed && f.leo >= off && f.logStart <= off && !f.isUnreadable(now) {
 			out = append(out, ReadReplica{f.id, f.leo})
 		}
 	}

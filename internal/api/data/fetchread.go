@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
+	"tidemark/internal/recovery"
 	"tidemark/internal/session"
 )
 
@@ -104,6 +105,7 @@ func (op *fetchOp) read(e *session.Entry, room int, minOne bool) fetchResult {
 	}
 	if r.err != nil {
 		op.reportOutOfRange(&r)
+		op.redirectFromDamage(&r)
 		return r
 	}
 	r.roomy = f.MaxBytes > 0
@@ -203,6 +205,18 @@ func (op *fetchOp) nearest(p *partition.Partition, at model.Offset) model.Broker
 		}
 	}
 	return best
+}
+
+// redirectFromDamage returns a consumer to the leader, because some clients stay with a read replica after an error.
+// An older leader would redirect the consumer here again.
+func (op *fetchOp) redirectFromDamage(r *fetchResult) {
+	if !errors.Is(r.err, commitlog.ErrDamaged) || r.got.Leads || !op.a.RackAware || op.rack == "" {
+		return
+	}
+	leader := op.hints.img.Brokers[r.topic.Partitions[r.e.Partition].Leader]
+	if leader != nil && leader.ID != op.a.Self && leader.Features[recovery.RepairFeature].Max > 0 {
+		r.preferred, r.err = leader.ID, nil
+	}
 }
 
 func rackOf(img *metadata.Image, id model.BrokerID) string {
