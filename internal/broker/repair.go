@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,15 +18,15 @@ import (
 
 // recovery.Repair decides what happens to a replica that lacks records. This file gives it the facts and performs its steps.
 
-// copiesMax bounds the concurrent copies. Each has a goroutine, and connections to the other replicas.
-const copiesMax = 4
+// These bound the concurrent copies. Each has a goroutine, and connections to the other replicas.
+const copiesMax, largeCopiesMax = 4, 2
 
 // repairs runs the state machines, on one goroutine.
 type repairs struct {
 	b       *Broker
 	kick    chan struct{}
 	slots   chan struct{}                        // holds a token for each running copy
-	large   chan struct{}                        // see partition.RepairOptions.LargeCopies
+	large   chan struct{}                        // the same for copies of many segments, which must not delay the others
 	gaps    atomic.Pointer[[]recovery.ListedGap] // see StartGaps
 	checks  atomic.Pointer[recovery.FileChecks]  // see FileChecks
 	listing sync.Mutex                           // keeps an older list from overwriting gaps
@@ -73,7 +74,7 @@ func (b *Broker) RepairProgress(tp model.TopicPartition) recovery.Progress {
 }
 
 func newRepairs(b *Broker) *repairs {
-	return &repairs{b: b, kick: make(chan struct{}, 1), slots: make(chan struct{}, copiesMax), large: make(chan struct{}, copiesMax/2)}
+	return &repairs{b: b, kick: make(chan struct{}, 1), slots: make(chan struct{}, copiesMax), large: make(chan struct{}, largeCopiesMax)}
 }
 
 func (r *repairs) wake() {
@@ -208,16 +209,29 @@ func (b *Broker) journalRepair(h *hosted, state recovery.State, detail string) {
 	b.cfg.Events.Emit(e)
 }
 
+// attemptCopy waits for one of the slots. took excludes that wait.
+func (b *Broker) attemptCopy(h *hosted, slots chan struct{}) (took time.Duration, err error) {
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-b.ctx.Done():
+		return 0, b.ctx.Err()
+	}
+	began := time.Now()
+	err = b.withSources(h, func(o partition.RepairOptions) error {
+		o.SmallOnly = slots != b.repairs.large
+		return h.P.Repair(o)
+	})
+	return time.Since(began), err
+}
+
 // copyMissing performs a recovery.Copy step.
 func (b *Broker) copyMissing(h *hosted) {
-	select {
-	case b.repairs.slots <- struct{}{}:
-		defer func() { <-b.repairs.slots }()
-	case <-b.ctx.Done():
-		return
+	before, start := h.repair.progress(), h.P.LogStart()
+	took, err := b.attemptCopy(h, b.repairs.slots)
+	if errors.Is(err, partition.ErrLargeCopy) {
+		took, err = b.attemptCopy(h, b.repairs.large)
 	}
-	began, before, start := time.Now(), h.repair.progress(), h.P.LogStart()
-	err := b.withSources(h, h.P.Repair)
 	if h.P.LogStart() < start {
 		b.restartFetcher(h)
 	}
@@ -236,7 +250,7 @@ func (b *Broker) copyMissing(h *hosted) {
 		h.repair.reported = err.Error()
 		b.journalRepair(h, obstacle, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
-	h.repair.update(func(r *recovery.Repair) { r.Copied(obstacle, time.Since(began), time.Now()) })
+	h.repair.update(func(r *recovery.Repair) { r.Copied(obstacle, took, time.Now()) })
 	b.repairs.wake()
 }
 

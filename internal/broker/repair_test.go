@@ -144,3 +144,24 @@ func TestLeaderDirectsNoConsumerToADamagedFollower(t *testing.T) {
 		}
 	})
 }
+
+func TestLargeCopyWaitsForItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, apply, p, _ := threeSegments(t)
+		defer closeBoth(n)
+		apply(topicSet("a", "cleanup.policy", "compact"))
+		pass(time.Minute)
+		for range largeCopiesMax {
+			n[2].repairs.large <- struct{}{}
+		}
+		flipBit(t, n[2], p[2], 0, 20) // the checksum
+		flipBit(t, n[2], p[2], 0, 30)
+		if pass(2 * time.Minute); n[2].RepairProgress(p[2].TP()).State != recovery.Refetching || len(n[2].repairs.slots) > 0 {
+			t.Errorf("the waiting repair is %+v", n[2].RepairProgress(p[2].TP()))
+		}
+		<-n[2].repairs.large
+		if pass(time.Second); p[2].Log().Damages() != nil {
+			t.Error("the repair has not taken the free slot")
+		}
+	})
+}

@@ -23,7 +23,7 @@ func (b *Broker) withSources(h *hosted, patch func(partition.RepairOptions) erro
 	if !ok {
 		return partition.ErrUnknownPartition
 	}
-	o := partition.RepairOptions{Replacing: h.KeepDamaged, LargeCopies: b.repairs.large}
+	o := partition.RepairOptions{Replacing: h.KeepReplaced}
 	for _, id := range slices.Concat(mp.ISR, mp.Replicas) {
 		if id == b.cfg.Self || slices.ContainsFunc(o.Sources, func(s partition.Source) bool { return s.Broker == id }) {
 			continue

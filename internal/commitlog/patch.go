@@ -25,6 +25,7 @@ type Patch struct {
 	fills       []*Fill // by offset
 	files       int     // staged so far
 
+	dropped droppedBatches
 	aborted []AbortedTxn // of the patched run; set by Prepare
 	// partial means that a replay lacks some batches, so that the stored producer state may be better than its result.
 	partial bool
@@ -79,6 +80,7 @@ func (p *Patch) Close() {
 	for _, f := range p.fills {
 		f.staged.discard()
 	}
+	p.dropped.discard()
 	p.l.patching.Store(false)
 }
 

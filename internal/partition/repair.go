@@ -13,13 +13,16 @@ import (
 	"tidemark/internal/vfs"
 )
 
+// ErrLargeCopy means that a source is available, and that the caller should repeat Repair without SmallOnly.
+var ErrLargeCopy = errors.New("the repair needs a copy of many segments")
+
 // RepairOptions are the surroundings of a repair.
 type RepairOptions struct {
 	Sources []Source // all other replicas, the preferred one first
 	// Replacing is called before the patch removes its damaged bytes from the log. It may be nil.
 	Replacing func(*commitlog.Patch)
-	// LargeCopies holds a token for each copy of many segments, so that these cannot delay all others. It may be nil.
-	LargeCopies chan struct{}
+	// SmallOnly makes Repair return ErrLargeCopy instead of copying many segments.
+	SmallOnly bool
 }
 
 // Repair copies the records that the log lacks from the sources, in any role and while appends continue. It repairs each

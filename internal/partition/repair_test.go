@@ -297,3 +297,35 @@ func TestWideCopyNeedsAStableSource(t *testing.T) {
 		}), recovery.NoSource)
 	}
 }
+
+// older reports neither compaction nor losses, like Apache Kafka and release 0.6.
+func older(source *host) RepairOptions {
+	return altered(source, func(_ model.OffsetRange, d *model.RangeData) { d.Compaction, d.GivenUp = nil, nil })
+}
+
+func TestWideCopyRejectsAGapThatCompactionCannotExplain(t *testing.T) {
+	for _, at := range []struct{ damaged, lacking model.Offset }{{0, 2}, {2, 0}, {2, 7}} {
+		h := replicaOf(t, deletedKey).compactUpTo(6, 7)
+		h.eraseAt(at.damaged)
+		h.wantObstacle(older(replicaOf(t, deletedKey).corruptAt(at.lacking).givenUp()), recovery.NoSource)
+		h.noError(h.p.Repair(older(replicaOf(t, deletedKey))))
+	}
+}
+
+func TestWideCopyKeepsTheValuesThatItDrops(t *testing.T) {
+	// A damaged tombstone leaves no proof that its value was deleted.
+	for damaged, want := range map[model.Offset]string{1: "[3]", 3: "[]", 5: "[1 3]"} {
+		h, o := replicaOf(t, deletedKey).compactUpTo(1).corruptAt(damaged), older(replicaOf(t, deletedKey).compactUpTo(6, 7))
+		var kept bytes.Buffer
+		o.Replacing = func(patch *commitlog.Patch) { h.noError(patch.CopyDropped(&kept, 1<<20)) }
+		h.noError(h.p.Repair(o))
+		h.wantVisible("a=1 b=1 c=1 d=1 e=1")
+		var got []model.Offset
+		for b, rest, err := record.Next(kept.Bytes()); err == nil; b, rest, err = record.Next(rest) {
+			got = append(got, b.BaseOffset())
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("with damage at %d, the offsets %v are kept, want %s", damaged, got, want)
+		}
+	}
+}

@@ -30,14 +30,6 @@ type prefixCopy struct {
 
 // repairPrefix tries each source in turn. It returns why if no source is worth an attempt.
 func (p *Partition) repairPrefix(from model.Offset, o RepairOptions, why error) error {
-	if o.LargeCopies != nil {
-		select {
-		case o.LargeCopies <- struct{}{}:
-			defer func() { <-o.LargeCopies }()
-		default:
-			return errors.Join(why, errors.New("other large copies are running"))
-		}
-	}
 	var queue []prefixCopy
 	for _, s := range o.Sources {
 		if s.InSync {
@@ -69,6 +61,9 @@ func (c *prefixCopy) run(o RepairOptions) error {
 	to, err := c.plan()
 	if err != nil {
 		return err
+	}
+	if o.SmallOnly {
+		return ErrLargeCopy
 	}
 	if c.patch, err = c.p.log.PatchPrefix(c.from, to, &c.p.appendMu); err != nil {
 		return err
@@ -102,6 +97,11 @@ func (c *prefixCopy) copy() error {
 	})
 	if err == nil && contiguous && next < c.patch.End() {
 		err = errGap
+	}
+	if err == nil && c.first == nil { // Apache Kafka and older releases do not report what they have lost
+		if err = c.patch.CheckDropped(); errors.Is(err, commitlog.ErrUnproven) {
+			err = c.source.unusable(err)
+		}
 	}
 	if err != nil {
 		return err
