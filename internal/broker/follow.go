@@ -148,6 +148,9 @@ func mapRole(err error) error {
 	if errors.Is(err, partition.ErrNoSpace) {
 		return fmt.Errorf("%w: %w", fetcher.ErrNoSpace, err)
 	}
+	if errors.Is(err, partition.ErrBadHeader) {
+		return fmt.Errorf("%w: %w", fetcher.ErrBadHeader, err)
+	}
 	if errors.Is(err, partition.ErrNotLeader) || errors.Is(err, partition.ErrFencedEpoch) || errors.Is(err, logdir.ErrStopping) {
 		return fmt.Errorf("%w: %w", fetcher.ErrNotFollowing, err)
 	}

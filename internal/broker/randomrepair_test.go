@@ -373,8 +373,13 @@ func (c *repairHistory) corruptAt(dice *rand.Rand, t *repairTopic, m *machine, a
 		if s.LastOffset() < at || s.LastOffset() >= h.P.HighWatermark() {
 			continue
 		}
-		const checksummedFrom = 21 // docs/known-issues.md has what a corrupt base offset or leader epoch does
+		const checksummedFrom = 21
 		i := checksummedFrom + dice.IntN(len(s.Batch)-checksummedFrom)
+		// Only an intact later batch shows that these fields are corrupt (docs/known-issues.md).
+		if dice.IntN(3) == 0 && s.NextOffset() < h.P.HighWatermark() && c.isIntact(t, m.id) {
+			i = pick(dice, []int{baseOffsetByte, leaderEpochByte})
+			c.count("header flipped")
+		}
 		c.logf("%s on %d: byte %d of offset %d flips, false alarm: %t", t.tp.Topic, m.id, i, s.BaseOffset(), falseAlarm)
 		c.overwrite(m.fs, s.file, s.position+i, s.Batch[i]^4)
 		if !falseAlarm && dice.IntN(3) == 0 { // the checksum is lost too
@@ -402,7 +407,7 @@ func (c *repairHistory) overwrite(fs vfs.FS, name string, position int, b byte) 
 	c.noError(f.Sync())
 }
 
-// removeSegment takes a closed segment other than the oldest while its broker is down.
+// removeSegment takes a closed segment while its broker is down.
 func (c *repairHistory) removeSegment(dice *rand.Rand, t *repairTopic, m *machine) {
 	h := c.prepareFault(t, m)
 	if h == nil {
@@ -414,12 +419,16 @@ func (c *repairHistory) removeSegment(dice *rand.Rand, t *repairTopic, m *machin
 		return
 	}
 	c.noError(log.SaveSegmentList())
-	s := pick(dice, segments[1:len(segments)-1])
+	s := pick(dice, segments[:len(segments)-1])
+	if dice.IntN(3) == 0 {
+		s = segments[0]
+	}
 	if s.Next > h.P.HighWatermark() {
 		return
 	}
 	c.logf("broker %d is killed, and loses offsets %d to %d of %s", m.id, s.Base, s.Next-1, t.tp.Topic)
 	c.kill(m, 100)
+	c.count(fmt.Sprintf("segment removed(oldest=%t)", s.Base == segments[0].Base))
 	c.noError(m.fs.Remove(fmt.Sprintf("%s/%020d.log", log.Dir(), s.Base)))
 	c.forgetDestroyed(t)
 }
@@ -431,6 +440,11 @@ func (c *repairHistory) prepareFault(t *repairTopic, m *machine) *hosted {
 	h := c.replica(t, m.id)
 	if h == nil {
 		return nil
+	}
+	for b := range framedBatches(m.fs, h.P.Log().Dir()) {
+		if hasFlippedHeader(b.Batch) && h.P.Log().Damages() == nil { // another fault could destroy the evidence
+			return nil
+		}
 	}
 	c.checkCopies(t)
 	if c.isIntact(t, m.id) && !h.repair.progress().Finished.IsZero() { // before the next repair replaces the result

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -164,4 +165,26 @@ func TestLargeCopyWaitsForItsTurn(t *testing.T) {
 			t.Error("the repair has not taken the free slot")
 		}
 	})
+}
+
+// A repair needs no new leader epoch, which would restart a failed fetcher.
+func TestFollowerRetriesAfterACorruptHeader(t *testing.T) {
+	for _, at := range []int64{baseOffsetByte, leaderEpochByte} {
+		synctest.Test(t, func(t *testing.T) {
+			n, _, p, _ := threeSegments(t, func(c *Config) { c.Disks.ScrubRate = 0 })
+			defer closeBoth(n)
+			n[2].cfg.Fetchers.Remove([]model.TopicPartition{p[2].TP()})
+			n[1].produce(t, p[1].TP(), 300) // more than the tail cache holds
+			good := raw(t, p[1])
+			flipBit(t, n[1], p[1], 3, at)
+			n[2].restartFetcher(n[2].set.Load().find(p[2].TP()))
+			if pass(5 * time.Second); p[1].Log().Damages() == nil {
+				t.Error("the leader has not noticed the corruption")
+			}
+			flipBit(t, n[1], p[1], 3, at)
+			if pass(20 * time.Second); !bytes.Equal(raw(t, p[2]), good) {
+				t.Errorf("the follower's log differs, and ends at %d", p[2].LogEnd())
+			}
+		})
+	}
 }

@@ -47,8 +47,22 @@ type storedBatch struct {
 	position int
 }
 
-// storedBatches yields the intact batches in a directory's segment files, independently of package commitlog.
+// These bytes are outside a batch's checksum. They are zero unless flipped, because a history is short.
+const baseOffsetByte, leaderEpochByte = 5, 13
+
+func hasFlippedHeader(b record.Batch) bool { return b[baseOffsetByte] != 0 || b[leaderEpochByte] != 0 }
+
+func isIntactBatch(b record.Batch) bool { return b.CheckCRC() == nil && !hasFlippedHeader(b) }
+
+// storedBatches yields the intact ones of framedBatches.
 func storedBatches(fs vfs.FS, dir string) iter.Seq[storedBatch] {
+	return func(yield func(storedBatch) bool) {
+		framedBatches(fs, dir)(func(b storedBatch) bool { return !isIntactBatch(b.Batch) || yield(b) })
+	}
+}
+
+// framedBatches yields the batches in a directory's segment files, independently of package commitlog.
+func framedBatches(fs vfs.FS, dir string) iter.Seq[storedBatch] {
 	return func(yield func(storedBatch) bool) {
 		names, _ := fs.Names(dir) // the replica is in only one of the log directories
 		for _, name := range names {
@@ -61,7 +75,7 @@ func storedBatches(fs vfs.FS, dir string) iter.Seq[storedBatch] {
 				if err != nil || at+size > len(data) {
 					break
 				}
-				if b := record.Batch(data[at : at+size]); b.CheckCRC() == nil && !yield(storedBatch{b, path.Join(dir, name), at}) {
+				if !yield(storedBatch{data[at : at+size], path.Join(dir, name), at}) {
 					return
 				}
 				at += size
@@ -159,10 +173,22 @@ func (c *repairHistory) unsettled(t *repairTopic) string {
 			}
 		}
 	}
+	if hopeless > 0 && c.forgotCompaction(t) {
+		hopeless += complete
+	}
 	if complete == len(p.Replicas) || hopeless == len(p.ISR) && pending == 0 {
 		return ""
 	}
 	return fmt.Sprintf("leader %d, ISR %v%s", p.Leader, p.ISR, states)
+}
+
+// forgotCompaction reports whether no in-sync replica records that the topic was compacted. Its gaps then look like losses, and
+// stop a repair (docs/known-issues.md).
+func (c *repairHistory) forgotCompaction(t *repairTopic) bool {
+	return t.compact && !slices.ContainsFunc(c.state(t).ISR, func(id model.BrokerID) bool {
+		log := c.replica(t, id).P.Log()
+		return log.Config().Compact || log.Compaction().Cleaned > 0
+	})
 }
 
 // isLostEverywhere reports whether each damaged segment lacks an offset that no replica has.
@@ -200,10 +226,11 @@ func (c *repairHistory) checkRecords(t *repairTopic, id model.BrokerID, log *com
 		from = d.Next
 		c.count(fmt.Sprintf("left damaged(compacted=%t)", t.compact))
 	}
+	_, lostStart := c.replica(t, id).P.StartGap()
 	expected := maps.Clone(t.live)
 	for _, b := range c.liveBatches(t) {
 		for r := range b.Records(1 << 20) {
-			if r.Offset < from && from > log.Start() {
+			if r.Offset < from && (from > log.Start() || lostStart) {
 				delete(expected, string(r.Key))
 			}
 		}
@@ -224,7 +251,10 @@ func (c *repairHistory) checkRecords(t *repairTopic, id model.BrokerID, log *com
 				open[b.ProducerID()] = string(r.Key)
 			}
 		}
-		return b.CheckCRC()
+		if !isIntactBatch(b) {
+			return fmt.Errorf("%s on broker %d has the corrupt batch %s", t.tp, id, b)
+		}
+		return nil
 	}))
 	for key := range expected {
 		if !visible[key] {

@@ -110,6 +110,10 @@ func (l *loop) refusedLocked(p *follower, err error) error {
 		l.delayLocked(p, replica.TroubleBadRecords, err.Error())
 		return fmt.Errorf("%s: %w: %w", p.a.TP, errBadRecords, err)
 	}
+	if errors.Is(err, ErrBadHeader) {
+		l.delayLocked(p, replica.TroubleBadRecords, err.Error())
+		return nil
+	}
 	if errors.Is(err, ErrNoSpace) {
 		l.fullLocked(p)
 		return nil

@@ -20,6 +20,9 @@ import (
 // fetched again before Resume tells that there is space.
 var ErrNoSpace = errors.New("no disk space for fetched records")
 
+// ErrBadHeader is returned by a Replica for a batch that the leader may yet repair. The partition is fetched again after a pause.
+var ErrBadHeader = errors.New("the leader's log may be corrupt")
+
 // ErrNotFollowing is what a Replica answers when it no longer follows in the
 // leader epoch that the caller names.
 var ErrNotFollowing = errors.New("not following in this leader epoch")

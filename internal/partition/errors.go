@@ -1,6 +1,9 @@
 package partition
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Errors of a replica; compare with errors.Is.
 var (
@@ -38,4 +41,6 @@ var (
 	ErrPolicy = errors.New("records cannot be deleted from a topic with cleanup.policy=compact")
 	// ErrBadReplication: what the leader sent does not fit this log.
 	ErrBadReplication = errors.New("fetched records do not continue the local log")
+	// ErrBadHeader is the ErrBadReplication of an impossible base offset or leader epoch, which no checksum covers.
+	ErrBadHeader = fmt.Errorf("invalid batch header: %w", ErrBadReplication)
 )

@@ -127,13 +127,13 @@ func checkReplicated(r Replicated) ([]byte, error) {
 			return nil, err
 		}
 		if base := b.BaseOffset(); base <= last || b.LastOffset() < base {
-			return nil, fmt.Errorf("batch [%d, %d] after %d: %w", b.BaseOffset(), b.LastOffset(), last, ErrBadReplication)
+			return nil, fmt.Errorf("batch [%d, %d] after %d: %w", b.BaseOffset(), b.LastOffset(), last, ErrBadHeader)
 		}
 		// An election between the leader's look at the fetch's epoch and its read: these
 		// records are of an epoch that we don't follow yet (KAFKA-18723).
 		if b.LeaderEpoch() > r.Epoch {
 			return nil, fmt.Errorf("batch at %d of epoch %d, leader is at %d: %w",
-				b.BaseOffset(), b.LeaderEpoch(), r.Epoch, ErrBadReplication)
+				b.BaseOffset(), b.LeaderEpoch(), r.Epoch, ErrBadHeader)
 		}
 		last, rest = b.LastOffset(), more
 		n += len(b)
