@@ -38,6 +38,7 @@ var commandTests = map[string][]string{
 	"PartialCommit":         {"e2e.TestCoordinatorsRecoverFromAPowerCut"},
 	"RackOffline":           {"e2e.TestOfflineSiteIsOneProblem"},
 	"RackShared":            {"e2e.TestExplainReportsRisks"},
+	"RecordsDamaged":        {"mixed.TestGivingUpABatchLetsTheCoordinatorLoad"},
 	"RecoveryWaiting":       {"elect-unclean", "e2e.TestOutageUncleanElectionTakesTheBestLiveReplica"},
 	"Retention":             {"longer-retention", "retain-for-follower"},
 	"RetentionPaused":       {"e2e.TestConfirmedClockResumesRetention"},
@@ -60,7 +61,7 @@ var withoutRemedy = strings.Fields(`BrokerDemoted BrokerProbation ClientErrors C
 	ErrorStorm GroupFallsBehind GroupRebalancing GroupStalled LinkLimited MetadataStorm MetadataUnreadable MinRacksRelaxed MirrorDiffers
 	MirrorFenced MirrorGap MirrorLagging MirrorLateWrites MirrorPromotion MirrorStopped MirrorSync ProducerIDChurn RecordsLost
 	RegistrationRejected ReplicasDiffer RequestsSlow SegmentsRemoved ShareDeadLetters ShareStalled ShareState StateMemoryFull
-	StrayReplicas TierDisabling TierDiverged TopicDeleted UnexplainedHarm CrossRackReads NoController RecordsDamaged MirrorNotReady`)
+	StrayReplicas TierDisabling TierDiverged TopicDeleted UnexplainedHarm CrossRackReads NoController MirrorNotReady`)
 
 // commandHelpers are the functions that set a command for codes that they do not name.
 var commandHelpers = map[string][]string{
@@ -75,6 +76,7 @@ var commandHelpers = map[string][]string{
 	"ineffectiveSetting":        {"SettingIneffective"},
 	"nameContributor":           {"Overload"},
 	"nameHolder":                {"StateMemoryFull"},
+	"offerGiveUp":               {"RecordsDamaged", "SegmentsRemoved"},
 	"offerIsolation":            {"BrokerDegraded", "FollowerDisk", "LeaderDisk", "Network"},
 	"rateFinding":               {"ConnectionChurn", "MetadataStorm", "ProducerIDChurn"},
 	"reportBrokerPaths":         {"ClientNetwork"},
