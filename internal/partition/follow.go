@@ -205,7 +205,7 @@ func (p *Partition) writeReplicated(batches []byte, fetched, leaderStart model.O
 	if first < end {
 		if p.log.LogStart() != end && leaderStart < end {
 			return commitlog.AppendInfo{}, fmt.Errorf("%s: batch at %d, log is [%d, %d): %w",
-				p.tp, first, p.log.Start(), end, ErrBadReplication)
+				p.tp, first, p.log.Start(), end, ErrBadHeader)
 		}
 		if err := p.truncateFully(first, replica.ReasonBelowLogStart); err != nil {
 			return commitlog.AppendInfo{}, err

@@ -149,8 +149,8 @@ func TestLogThatEndsInsideTheLeadersFirstBatch(t *testing.T) {
 	if err := h.p.AppendAsFollower(Replicated{Epoch: 0, Offset: 0, Records: old}); err != nil {
 		t.Fatal(err)
 	}
-	if err := h.p.AppendAsFollower(Replicated{Epoch: 0, Offset: 2, Records: b, LogStart: 1}); !errors.Is(err, ErrBadReplication) {
-		t.Fatalf("a batch over one that the leader has: %v, want %v", err, ErrBadReplication)
+	if err := h.p.AppendAsFollower(Replicated{Epoch: 0, Offset: 2, Records: b, LogStart: 1}); !errors.Is(err, ErrBadHeader) {
+		t.Fatalf("a batch over one that the leader has: %v, want %v", err, ErrBadHeader)
 	}
 	if err := h.p.AppendAsFollower(Replicated{Epoch: 0, Offset: 2, Records: b, LeaderHW: 4, LogStart: 2}); err != nil {
 		t.Fatal(err)
