@@ -1,6 +1,10 @@
 package sim
 
-import "strings"
+import (
+	"strings"
+
+	"tidemark/internal/model"
+)
 
 // backlogPause is the longest wait of a throttled follower or a consumer between two reads.
 const backlogPause = 12 * second
@@ -11,26 +15,38 @@ const consumerLags = "consumer of"
 // backlog follows the readers whose speed the simulation limits: consumers and throttled followers.
 // After a long outage, they can need more than restMax although the cluster has recovered.
 type backlog struct {
-	offsets    int64 // the highest sum of their positions
+	// reached is each reader's highest position. A sum would fall when a replica is removed, and hide the others' progress.
+	reached    map[reader]model.Offset
 	advancedAt int64
+}
+
+// reader is a consumer or a replica.
+type reader struct {
+	node int
+	of   part
+}
+
+func (b *backlog) observe(r reader, position model.Offset, now int64) {
+	if b.reached == nil {
+		b.reached = map[reader]model.Offset{}
+	}
+	if position > b.reached[r] {
+		b.reached[r], b.advancedAt = position, now
+	}
 }
 
 // drains reports whether these readers still advance. The time is bounded, so that a livelock fails too.
 func (b *backlog) drains(w *World) bool {
-	var offsets int64
 	for _, k := range w.clients.consumers {
-		offsets += int64(k.offset)
+		b.observe(reader{k.id, k.part}, k.offset, w.now)
 	}
 	for _, broker := range w.brokers {
 		if w.cfg.Throttle == 0 || !broker.up {
 			continue
 		}
 		for _, h := range broker.hosted {
-			offsets += int64(h.p.LogEnd())
+			b.observe(reader{broker.id, h.part}, h.p.LogEnd(), w.now)
 		}
-	}
-	if offsets > b.offsets {
-		b.offsets, b.advancedAt = offsets, w.now
 	}
 	return w.now-b.advancedAt < backlogPause && w.now < w.cfg.Heal+10*restMax
 }
