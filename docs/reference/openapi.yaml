@@ -1761,6 +1761,8 @@ components:
           type: string
         failingMs:
           type: number
+        fastestMs:
+          type: number
         from:
           type: integer
         lastRefusal:

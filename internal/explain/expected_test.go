@@ -300,16 +300,19 @@ func TestReportFromBeforeAJoinIsNoIncident(t *testing.T) {
 
 func TestTransactionsAtADistanceAreNoIncident(t *testing.T) {
 	for name, c := range map[string]struct {
-		roundTrip, baseline, p99 float64
-		want                     bool
+		roundTrip, fastest, baseline, p99 float64
+		want                              bool
 	}{
-		"six round trips":          {20, 20, 123, false},
-		"twelve round trips":       {20, 20, 240, true},
-		"a local cluster":          {0.2, 20, 123, true},
-		"the link has become slow": {20, 2, 123, true},
+		"six round trips":          {20, 20, 20, 123, false},
+		"a report from 0.6":        {20, 0, 20, 123, false},
+		"a baseline from acks=1":   {20, 20, 3, 147, false},
+		"twelve round trips":       {20, 20, 20, 240, true},
+		"a local cluster":          {0.2, 0.3, 20, 123, true},
+		"the link has become slow": {20, 0.3, 2, 123, true},
+		"a busy peer":              {0.2, 20, 2, 123, true},
 	} {
 		e := observedCluster()
-		e.link(2, anyNode, "", func(l *report.Link) { l.RTTMs = c.roundTrip })
+		e.link(2, anyNode, "", func(l *report.Link) { l.RTTMs, l.FastestMs = c.roundTrip, c.fastest })
 		e.Nodes[2].Latencies = []report.Latency{{Request: "Produce", Count: 100, P99Ms: c.p99, SustainedMs: c.p99, BaselineMs: c.baseline}}
 		if a := Explain(e, Scope{}); alerts(a) != c.want {
 			t.Errorf("%s: %s", name, lines(a.Findings))

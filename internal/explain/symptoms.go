@@ -291,7 +291,8 @@ func isElevated(n *report.Node, l report.Latency) bool {
 	limit := max(latencyFloorMs, latencyFactor*l.BaselineMs)
 	for _, link := range n.Links {
 		if l.Request == "Produce" && link.Role == report.AsBroker {
-			usualRoundTrip := min(cmp.Or(link.RTTMs, link.ResponseMs), l.BaselineMs)
+			// The baseline includes no round trip if it was learned from writes that wait for no follower.
+			usualRoundTrip := min(cmp.Or(link.RTTMs, link.ResponseMs), max(l.BaselineMs, link.FastestMs))
 			limit = max(limit, transactionRoundTrips*usualRoundTrip)
 		}
 	}

@@ -80,6 +80,7 @@ func (p *linkProbe) noteResult(now time.Time) {
 
 // addHistory adds what earlier steps and earlier probes have shown.
 func (p *linkProbe) addHistory(link *report.Link, now time.Time) {
+	link.FastestMs = report.Milliseconds(p.fastest)
 	if link.RTTMs == 0 {
 		link.RTTMs = report.Milliseconds(p.roundTrip)
 	}

@@ -31,6 +31,17 @@ func TestRefusalIsKeptUntilAProbeSucceeds(t *testing.T) {
 	}
 }
 
+func TestFastestResponseIsReportedAfterALinkSlowsDown(t *testing.T) {
+	p := linkProbe{fastest: 20 * time.Millisecond}
+	if err := new(Links).pad(t.Context(), nil, &p, time.Second); err != nil {
+		t.Fatal(err)
+	}
+	var link report.Link
+	if p.addHistory(&link, time.Now()); link.FastestMs != 20 {
+		t.Errorf("fastest response: %v ms, want 20", link.FastestMs)
+	}
+}
+
 func TestResolvedAddressIsKept(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

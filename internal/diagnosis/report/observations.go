@@ -160,6 +160,8 @@ type Link struct {
 	RTTMs     float64 `json:"rttMs,omitempty"`     // as the kernel measures it
 	// ResponseMs is the probe's duration, which includes proxies and the peer's scheduling delay.
 	ResponseMs float64 `json:"responseMs,omitempty"`
+	// FastestMs is the lowest ResponseMs since From began to probe this address. It is 0 from releases up to 0.6.
+	FastestMs float64 `json:"fastestMs,omitempty"`
 	// LookupMs is the duration of the latest DNS lookup, and SlowLookups counts the consecutive slow ones up to it.
 	LookupMs    float64 `json:"lookupMs,omitempty"`
 	SlowLookups int     `json:"slowLookups,omitempty"`
