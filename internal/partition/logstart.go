@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -78,8 +79,15 @@ func (p *Partition) openStartAccount() {
 	}
 }
 
+// storeGap also lowers a stored cause that reaches into the gap. After a crash, the log would repeat that advance, and delete
+// the records that a repair has restored.
 func (p *Partition) storeGap(from, to model.Offset) {
-	if err := p.log.MarkRemoved(from, to); err != nil {
+	err := p.log.MarkRemoved(from, to)
+	if c := p.log.StartCause(); c.Permitted > from {
+		c.Permitted = from
+		err = errors.Join(err, p.log.SetStartCause(c))
+	}
+	if err != nil {
 		p.logger.Warn("cannot store the permitted log start offset", "partition", p.tp.String(), "error", err)
 	}
 }

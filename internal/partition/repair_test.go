@@ -66,6 +66,27 @@ func TestRepairSurvivesACrashAtEveryStep(t *testing.T) {
 	replicaOf(t, sixRecords).loseSegments(0, 1).withSmallSegments().sweepCrashes(repair, "e=1 f=1", allSix)
 }
 
+func TestRepairOfAnInheritedGapSurvivesACrash(t *testing.T) {
+	leader := replicaOf(t, sixRecords)
+	inherited := func() *host {
+		h := replicaOf(t, "")
+		h.noError(h.p.log.TruncateFullyAndStartAt(4))
+		h.p.recordMove(CauseLeader, 0)
+		h.noError(leader.p.log.Batches(4, func(b record.Batch) error {
+			return h.p.AppendAsFollower(Replicated{Offset: b.BaseOffset(), Records: b, LeaderHW: b.NextOffset(), LogStart: 4,
+				Gap: model.LeaderGap{Open: true}})
+		}))
+		h.noError(h.p.log.Flush(h.p.LogEnd()))
+		return h
+	}
+	inherited().sweepCrashes(repairFrom(leader), "e=1 f=1", allSix)
+
+	h := inherited()
+	h.noError(h.p.log.SetStartCause(commitlog.StartCause{Name: string(CauseLeader), Permitted: 4})) // as 0.6 leaves it
+	h.noError(h.p.Close(true))
+	h.reopened(h.fs, true).sweepCrashes(repairFrom(leader), "e=1 f=1", allSix)
+}
+
 func (h *host) withSmallSegments() *host {
 	c := h.p.log.Config()
 	c.SegmentBytes = 150
