@@ -40,11 +40,10 @@ func (ld *loader) adoptLastDeleted(name string) bool {
 	return true
 }
 
-// recordLastDeleted precedes a rise of the log start offset. It does nothing if flushed records remain, because then not even
-// a power loss empties the log. The caller holds mu.
+// recordLastDeleted precedes a rise of the log start offset. The caller holds mu.
 func (l *Log) recordLastDeleted(start model.Offset) error {
 	d := lastDeleted{start, l.epochs.at(start - 1)}
-	if !l.o.RecordStart || start <= l.LogStart() || start < l.Flushed() || d.epoch == model.NoLeaderEpoch {
+	if !l.o.RecordStart || start <= l.LogStart() || d.epoch == model.NoLeaderEpoch {
 		return nil
 	}
 	stored, err := l.renameMark(l.mu.lastDeleted.fileName(), d.fileName())

@@ -50,3 +50,12 @@ func TestLastDeletedEpochMovesWithTheLog(t *testing.T) {
 		t.Errorf("last epoch %d, want 0", epoch)
 	}
 }
+
+// Release 0.6 leaves such a start record after it has repaired an inherited gap.
+func TestStoredCauseAloneDeletesNothing(t *testing.T) {
+	l, o, _ := recordedLog(t)
+	must(t, l.SetStartCause(StartCause{Name: "leader", Permitted: 20}))
+	if start := open(t, o).Start(); start != 0 {
+		t.Errorf("the log starts at %d", start)
+	}
+}

@@ -65,8 +65,10 @@ func (ld *loader) findStartRecord(entries []vfs.Entry) {
 // settleStartRecord fits the record to the opened log. A crash can leave it ahead of a deletion.
 func (ld *loader) settleStartRecord() error {
 	r := ld.mu.startRecord
-	// Segments below deletedBelow may have been restored on purpose.
-	if r.deletedBelow <= ld.Start() && ld.Start() < r.Permitted && r.Permitted <= ld.End() && !ld.o.Clean {
+	// Segments below deletedBelow may have been restored on purpose. Releases up to 0.6 write no lastDeleted,
+	// and can leave Permitted above records that a repair has restored.
+	deleted := r.deletedBelow <= ld.Start() && r.Permitted <= ld.mu.lastDeleted.end
+	if deleted && ld.Start() < r.Permitted && r.Permitted <= ld.End() && !ld.o.Clean {
 		ld.undoneStart = r.Permitted
 	}
 	r.deletedBelow, r.Permitted = ld.Start(), min(r.Permitted, max(ld.LogStart(), ld.undoneStart))
@@ -129,9 +131,7 @@ func (l *Log) renameMark(old, name string) (string, error) {
 // recordDeletedBelow precedes a deletion of the oldest segments, and follows a move of the local start to a lower offset.
 // The caller holds mu.
 func (l *Log) recordDeletedBelow(off model.Offset) error {
-	r := startRecord{off, l.mu.startRecord.StartCause}
-	r.Permitted = min(r.Permitted, l.End()) // a log that restarts lower syncs this before it reuses offsets
-	return l.writeStartRecord(r)
+	return l.writeStartRecord(startRecord{off, l.mu.startRecord.StartCause})
 }
 
 // StartCause returns the stored cause. It can permit less than LogStart, if a crash preceded SetStartCause.

@@ -81,7 +81,15 @@ func TestRepairOfAnInheritedGapSurvivesACrash(t *testing.T) {
 	}
 	inherited().sweepCrashes(repairFrom(leader), "e=1 f=1", allSix)
 
-	h := inherited()
+	h := replicaOf(t, sixRecords) // this one adopts the leader's log start offset before it learns of the gap
+	h.noError(h.p.advanceStart(CauseLeader, 4))
+	h.noError(h.p.AppendAsFollower(Replicated{Offset: 6, LeaderHW: 6, LogStart: 4, Gap: model.LeaderGap{Open: true}}))
+	repairFrom(leader)(h)
+	if start := h.reopened(h.fs, false).p.LogStart(); start != 0 {
+		t.Errorf("the repaired log starts at %d after a crash", start)
+	}
+
+	h = inherited()
 	h.noError(h.p.log.SetStartCause(commitlog.StartCause{Name: string(CauseLeader), Permitted: 4})) // as 0.6 leaves it
 	h.noError(h.p.Close(true))
 	h.reopened(h.fs, true).sweepCrashes(repairFrom(leader), "e=1 f=1", allSix)
