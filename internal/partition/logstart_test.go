@@ -94,13 +94,6 @@ func TestTieredLogStartCauses(t *testing.T) {
 	follower.noError(follower.p.StartFromRemote(1, 2, s))
 	want(follower, "tiered-start", 2)
 
-	lineage := follower.p.Log().Lineage()
-	if follower.p.SkipExpired(lineage, 5) == nil || follower.p.SkipExpired(lineage-1, 3) == nil {
-		t.Error("skipped offsets beyond the remote range, or across a truncation")
-	}
-	follower.noError(follower.p.SkipExpired(lineage, 3))
-	want(follower, "retention", 3)
-
 	leader.offload(4)
 	want(leader, "not-recorded", 0)
 	leader.noError(leader.p.AdvanceLogStartFor(CauseTieringDisabled, 1, leader.p.LocalStart()))

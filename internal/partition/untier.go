@@ -1,8 +1,6 @@
 package partition
 
 import (
-	"fmt"
-
 	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
 	"tidemark/internal/record"
@@ -20,22 +18,6 @@ func (p *Partition) Prepend(prefix commitlog.Prefix) error {
 		return b, err
 	}
 	return p.log.Prepend(prefix)
-}
-
-// SkipExpired raises the log start offset over remote segments that have expired, in any role. It deletes no local record.
-// lineage is the log's Lineage from before off was determined.
-func (p *Partition) SkipExpired(lineage uint64, off model.Offset) error {
-	defer p.performNow()
-	p.appendMu.Lock()
-	defer p.appendMu.Unlock()
-	if lineage != p.log.Lineage() || p.log.LacksRemoteEpochs() || off > min(p.LocalStart(), p.HighWatermark()) {
-		return fmt.Errorf("%s: skip the expired offsets below %d: %w", p.tp, off, commitlog.ErrInterrupted)
-	}
-	if err := p.advanceStart(CauseRetention, off); err != nil {
-		return p.writeFailed(err)
-	}
-	p.logStartMoved()
-	return nil
 }
 
 // RebuildUntiered restarts a follower at its log start offset, so that it fetches its former remote range from the leader.

@@ -129,12 +129,6 @@ func (b *broker) copyBack(h *hosted) {
 	if !h.p.Log().HasRemoteRange() || b.disk.failed != nil {
 		return
 	}
-	if start := lineageOf(&h.remote.index, h.p.Tier()).CopyBackStart(); start > h.p.LogStart() {
-		b.w.logf(&b.node, "skips the expired offsets of %s below %d", h.tp, start)
-		b.trouble("skip expired offsets", h.p.SkipExpired(h.p.Log().Lineage(), start))
-		b.perform(h)
-		return
-	}
 	defer b.w.allowWait()()
 	prefix, err := h.remote.lastPiece(h.p.Tier())
 	if err == nil {

@@ -31,13 +31,3 @@ func CopyBackSpace(free, total uint64) int64 {
 	const maxReserve = 16 << 30
 	return int64(free - min(free, total/20, maxReserve))
 }
-
-// CopyBackStart returns the offset from which a replica copies its remote range back: the log start offset, or the end of
-// the segments there that have expired. A leader that missed the expiry, and has those records on its disk, never sends
-// that offset to its followers. After a purge, deleted segments are no evidence of an expiry.
-func (l Lineage) CopyBackStart() model.Offset {
-	if l.log.Cutoff != 0 {
-		return l.log.Start
-	}
-	return l.restoredStart(false)
-}

@@ -63,11 +63,6 @@ func (r *replica) copyLastPiece(ctx context.Context) error {
 	}
 	defer release()
 	truncations, v := r.p.Lineage(), r.p.Tier()
-	start := v.LogStart
-	r.lineage(v, func(l tier.Lineage) { start = l.CopyBackStart() })
-	if start > v.LogStart && v.Settings.Disabling {
-		return r.p.SkipExpired(truncations, start)
-	}
 	pieces, needed, err := r.remoteRange(v)
 	if err != nil || len(pieces) == 0 || !v.Settings.Disabling {
 		return err

@@ -37,25 +37,6 @@ func TestBrokerReportsATopicOnlyOnceItIsLocal(t *testing.T) {
 	})
 }
 
-func TestFollowerCopiesBackWhatHasNotExpired(t *testing.T) {
-	story(t, func(w *world) {
-		leader := newLog(true).add(3, 10)
-		w.start(leader)
-		follower := newLog(false).add(3, 10)
-		w.start(follower)
-		w.pass(time.Minute)
-		follower.deleteUploaded()
-		w.want("the expiry", leader.AdvanceLogStart(0, 10), nil)
-		w.pass(time.Minute)
-		w.wantStored(10, 20)
-
-		follower.edit(func() { follower.view.Settings.Disabling, follower.view.Settings.CopyDisabled = true, true })
-		w.pass(time.Minute)
-		v := follower.Tier()
-		w.want("the log start and the local start", []model.Offset{v.LogStart, v.LocalStart}, "[10 10]")
-	})
-}
-
 func TestIncompleteBrokerReportsThatItHasRejoined(t *testing.T) {
 	story(t, func(w *world) {
 		both := []model.BrokerID{1, 2}

@@ -118,11 +118,6 @@ func (l *fakeLog) AdvanceLogStart(_ model.LeaderEpoch, off model.Offset) error {
 	return nil
 }
 
-func (l *fakeLog) SkipExpired(_ uint64, off model.Offset) error {
-	l.edit(func() { l.view.LogStart = off })
-	return nil
-}
-
 type fakeFile struct {
 	*bytes.Reader
 	valid bool

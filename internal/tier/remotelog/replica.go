@@ -26,7 +26,6 @@ type localLog interface {
 	AdvanceLogStart(epoch model.LeaderEpoch, off model.Offset) error
 	BatchAt(off model.Offset) record.Batch // nil unless an intact local batch holds off
 	Prepend(commitlog.Prefix) error
-	SkipExpired(lineage uint64, off model.Offset) error
 	SecureLocal() error
 	CopyBackSpace() (dir string, bytes int64, err error)
 }
