@@ -307,7 +307,7 @@ func (l *ledger) see(b record.Batch, mayAdd bool, c *checker) error {
 	return nil
 }
 
-// covered is ISRCoversHighWatermark and ELRCoversHighWatermark: whoever the controller may elect holds
+// covered is ISRCoversHighWatermark and ELRCoversHighWatermark: every electable replica holds
 // everything below the high watermark.
 func (c *checker) covered(h *hosted, l *ledger, epoch model.LeaderEpoch) {
 	_, p, ok := c.w.quorum.image().PartitionByID(h.key())
