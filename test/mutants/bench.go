@@ -16,8 +16,7 @@ import (
 	"time"
 )
 
-// own are the packages whose tests have to notice what the simulator doesn't.
-// The package of the mutated file comes first.
+// own are the packages whose tests have to notice what the mutated package and the simulator don't.
 var own = []string{"replica", "partition", "commitlog", "controller", "producer", "fetcher", "logdir", "broker", "api/data", "api/groups",
 	"placement", "mirror", "mirror/metasync", "mirror/mirrorfetch", mirrorSimulator, "tier/remotelog", "cli/records"}
 
@@ -37,8 +36,16 @@ type bench struct {
 	seeds int
 	// simulated are the packages that the simulator is built from.
 	simulated map[string]bool
-	sound     map[string]bool // packages whose tests pass without a mutation
+	sound     map[stage]bool // it passes without a mutation
 }
+
+// stage is one run of a package's tests.
+type stage struct {
+	pkg   string
+	quick bool // at the size of make test, instead of make test-integration
+}
+
+var errBuild = errors.New("does not compile")
 
 type verdict struct {
 	by    string // "" if nothing noticed it
@@ -50,7 +57,7 @@ func newBench(ctx context.Context, seeds int) (*bench, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &bench{ctx: ctx, dir: dir, seeds: seeds, simulated: map[string]bool{}, sound: map[string]bool{}}
+	b := &bench{ctx: ctx, dir: dir, seeds: seeds, simulated: map[string]bool{}, sound: map[stage]bool{}}
 	if err := b.fill(); err != nil {
 		b.close()
 		return nil, err
@@ -109,13 +116,13 @@ func (b *bench) try(m mutation) (v verdict, err error) {
 	if err := os.WriteFile(name, []byte(becomes), 0o644); err != nil {
 		return verdict{}, err
 	}
-	by := ""
-	for _, pkg := range b.order(m) {
-		v, err = b.test(pkg)
+	var by stage
+	for _, s := range b.order(m) {
+		v, err = b.test(s)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", m.name, err)
 		}
-		if by = pkg; err != nil || v.by != "" {
+		if by = s; err != nil || v.by != "" {
 			break
 		}
 	}
@@ -128,58 +135,70 @@ func (b *bench) try(m mutation) (v verdict, err error) {
 	// A test that fails anyway proves nothing.
 	still, err := b.test(by)
 	if err == nil && still.by != "" {
-		err = fmt.Errorf("%s fails without a mutation: %s: %s", by, still.by, still.event)
+		err = fmt.Errorf("%s fails without a mutation: %s: %s", by.pkg, still.by, still.event)
 	}
 	b.sound[by] = err == nil
 	return v, err
 }
 
-// order is what to run: a simulator that isn't built from the file tells nothing.
-func (b *bench) order(m mutation) []string {
+// order lists the cheapest stage first. The mutated package's own tests rebuild only that package, and detect most
+// mutants. A simulator that isn't built from the file is left out.
+func (b *bench) order(m mutation) []stage {
 	if strings.HasPrefix(m.name, "history-") {
-		return []string{histories}
+		return []stage{{pkg: histories}}
 	}
 	if m.search {
-		return []string{search}
+		return []stage{{pkg: search}}
 	}
 	home := strings.TrimPrefix(path.Dir(m.file), "internal/")
-	var pkgs []string
-	if b.simulated[path.Dir(m.file)] {
-		pkgs = append(pkgs, simulator)
-	}
+	stages := []stage{{pkg: home, quick: true}, {pkg: home}}
 	if strings.HasPrefix(m.name, "mirror-") {
-		pkgs = append(pkgs, mirrorSimulator)
+		stages = append(stages, stage{pkg: mirrorSimulator})
 	}
-	for _, p := range append([]string{home}, own...) {
-		if !slices.Contains(pkgs, p) {
-			pkgs = append(pkgs, p)
+	if b.simulated[path.Dir(m.file)] {
+		stages = append(stages, stage{pkg: simulator})
+	}
+	for _, pkg := range own {
+		if s := (stage{pkg: pkg}); !slices.Contains(stages, s) {
+			stages = append(stages, s)
 		}
 	}
-	return pkgs
+	return stages
 }
 
-func (b *bench) command(args ...string) *exec.Cmd {
-	c := exec.CommandContext(b.ctx, "go", args...)
-	c.Dir = b.dir
+// command uses the build flags of scripts/test, so that only the mutated package and its importers are compiled.
+func (b *bench) command(verb string, args ...string) *exec.Cmd {
+	c := exec.CommandContext(b.ctx, "go", append([]string{verb, "-trimpath", "-gcflags=all=-dwarf=false"}, args...)...)
+	c.Dir, c.Env = b.dir, append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
 	return c
 }
 
-// test runs the tests of one package. Not compiling is an error, not a verdict.
-func (b *bench) test(pkg string) (verdict, error) {
-	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-failfast", "-timeout=" + patience.String(),
-		"-exec=env TIDEMARK_INTEGRATION=1 prlimit --data=" + memory, "./internal/" + pkg}
-	if pkg == simulator {
-		args = append(args, "-seeds="+strconv.Itoa(b.seeds),
+func (b *bench) testArgs(s stage) []string {
+	const (
+		env     = "-exec=env -u GOGC "
+		limited = "prlimit --data=" + memory
+	)
+	timeout, seeds := "-timeout="+patience.String(), "-seeds="+strconv.Itoa(b.seeds)
+	if s.quick {
+		return []string{env + limited, "./internal/" + s.pkg, timeout, "-short"}
+	}
+	full := []string{env + "TIDEMARK_INTEGRATION=1 " + limited, "./internal/" + s.pkg}
+	switch s.pkg {
+	case histories:
+		return []string{env + "TIDEMARK_LONG=1", "./" + histories, "-timeout=0", "-run=^TestHistories$", "-seed=1", seeds}
+	case search:
+		return append(full, "-timeout=0", "-run=^TestSmallBounds$") // a timeout must not count as a finding
+	case simulator:
+		return append(full, timeout, seeds,
 			"-run=^Test(Cluster$|Gray|Handovers|NoAction|Pipelined|Min|EmptiedLogs|PowerLoss|StaleLeaders|Tiered)")
 	}
-	if pkg == search {
-		args = append(args, "-run=^TestSmallBounds$", "-timeout=0") // a timeout must not count as a finding
-	}
-	if pkg == histories {
-		args = []string{"test", "-vet=off", "-count=1", "-failfast", "-timeout=0", "-exec=env TIDEMARK_LONG=1", "./" + pkg,
-			"-run=^TestHistories$", "-seed=1", "-seeds=" + strconv.Itoa(b.seeds)}
-	}
-	out, err := b.command(args...).CombinedOutput()
+	return append(full, timeout)
+}
+
+// test runs one stage. Not compiling is an error, not a verdict.
+func (b *bench) test(s stage) (verdict, error) {
+	args := append([]string{"-vet=off", "-count=1", "-failfast"}, b.testArgs(s)...)
+	out, err := b.command("test", args...).CombinedOutput()
 	var failed *exec.ExitError
 	switch {
 	case b.ctx.Err() != nil:
@@ -189,9 +208,9 @@ func (b *bench) test(pkg string) (verdict, error) {
 	case !errors.As(err, &failed):
 		return verdict{}, err
 	case strings.Contains(string(out), "[build failed]") || strings.Contains(string(out), "[setup failed]"):
-		return verdict{}, fmt.Errorf("does not compile:\n%s", out)
+		return verdict{}, fmt.Errorf("%w:\n%s", errBuild, out)
 	}
-	by, event := read(string(out), pkg, b.seeds)
+	by, event := read(string(out), s.pkg, b.seeds)
 	return verdict{by, event}, nil
 }
 

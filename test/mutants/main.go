@@ -1,9 +1,10 @@
 // Command mutants puts wrong rules into a copy of the code, one at a time, and
-// tells which test notices each: first the simulator, then the packages' own
-// tests. It prints a Markdown table, and fails if a mutation survives.
+// tells which test notices each: first the package's own tests, then the
+// simulator. It prints a Markdown table, and fails if a mutation survives.
 //
 //	go run ./test/mutants                        # all, 100 seeds each
 //	go run ./test/mutants -only ack,truncate     # those whose name contains a part
+//	go run ./test/mutants -only internal/txn/    # those in a directory or file
 //	go run ./test/mutants -seeds 1000 -md FILE   # also writes the table to FILE
 //
 // It is not a generator of mutations: each one in table.txt is a rule that
@@ -22,7 +23,7 @@ import (
 )
 
 func main() {
-	only := flag.String("only", "", "comma-separated parts of names; all mutations if empty")
+	only := flag.String("only", "", "comma-separated parts of names, or prefixes of paths; all mutations if empty")
 	seeds := flag.Int("seeds", 100, "schedules of the simulator per mutation")
 	md := flag.String("md", "", "a file to write the table to")
 	flag.Parse()
@@ -35,7 +36,7 @@ func main() {
 	}
 }
 
-var errSurvived = errors.New("survived")
+var errSurvived = errors.New("survived or did not compile")
 
 func run(ctx context.Context, only string, seeds int, md string) error {
 	all, err := parseTable(tableText)
@@ -61,7 +62,9 @@ func run(ctx context.Context, only string, seeds int, md string) error {
 	var survivors []string
 	for i, m := range chosen {
 		v, err := b.try(m)
-		if err != nil {
+		if errors.Is(err, errBuild) { // one outdated entry must not end a run of hours
+			v.event = err.Error()
+		} else if err != nil {
 			fmt.Print(out.String()) // what was found so far
 			return err
 		}
@@ -91,7 +94,8 @@ func choose(all []mutation, only string) []mutation {
 	var some []mutation
 	for _, m := range all {
 		for part := range strings.SplitSeq(only, ",") {
-			if part != "" && strings.Contains(m.name, part) {
+			inPath := strings.Contains(part, "/") && strings.HasPrefix(m.file, part)
+			if inPath || part != "" && strings.Contains(m.name, part) {
 				some = append(some, m)
 				break
 			}

@@ -61,6 +61,29 @@ func TestStaleTableIsAnError(t *testing.T) {
 	}
 }
 
+func TestChoose(t *testing.T) {
+	all := []mutation{
+		{name: "ack-early", file: "internal/partition/ack.go"},
+		{name: "fence-late", file: "internal/txn/fence.go"},
+		{name: "marker-unacked", file: "internal/txn/txncoord/marker.go"},
+	}
+	for only, want := range map[string]string{
+		"":                          "ack-early fence-late marker-unacked",
+		"ack":                       "ack-early marker-unacked",
+		"internal/txn/":             "fence-late marker-unacked",
+		"internal/txn/fence.go,ear": "ack-early fence-late",
+		"internal":                  "",
+	} {
+		var got []string
+		for _, m := range choose(all, only) {
+			got = append(got, m.name)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("-only %q: got %v, want %q", only, got, want)
+		}
+	}
+}
+
 func TestVerdictOfOutput(t *testing.T) {
 	sim := "--- FAIL: TestCluster (1.00s)\n    cluster_test.go:40: go test ./internal/sim -run TestCluster -seed=17\n" +
 		"        \tAckedRecordsSurvive: record 5 | lost\n    cluster_test.go:40: go test ./internal/sim -run TestCluster -seed=9\n" +
