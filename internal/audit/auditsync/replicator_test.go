@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tidemark/internal/audit"
@@ -39,6 +40,8 @@ func (c *controller) add(n int) {
 		topic := fmt.Sprint(c.added)
 		c.log.Add(audit.Record{Operation: "CreateTopics", ResourceType: audit.Topic, Resource: topic, Result: audit.Succeeded})
 	}
+	// While a record is being written, a page can have it twice. The fetch then needs a second page, and is repeated.
+	synctest.Wait()
 }
 
 func (c *controller) Get(_ context.Context, path string) ([]byte, error) {
@@ -63,7 +66,9 @@ func (c *controller) Get(_ context.Context, path string) ([]byte, error) {
 	return json.Marshal(page)
 }
 
-func TestFetchCostsWhatIsNew(t *testing.T) {
+func TestFetchCostsWhatIsNew(t *testing.T) { synctest.Test(t, testFetchCostsWhatIsNew) }
+
+func testFetchCostsWhatIsNew(t *testing.T) {
 	dir := t.TempDir()
 	c, copies := &controller{log: openLog(t, dir, 100)}, openLog(t, t.TempDir(), 1)
 	r := New(t.Context(), Options{Node: 1, Started: time.Now(), Log: copies, Image: func() *metadata.Image { return new(metadata.Image) }})
