@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"tidemark/internal/budget/sweep"
 	"tidemark/internal/diagnosis/clientrates"
 	"tidemark/internal/diagnosis/report"
@@ -131,8 +129,6 @@ func (r *Request) FailedWith(code int16, resource, message string, cause report.
 		r.failed = true
 		r.Count(clientrates.Error)
 	}
-	followsDelay := code == kerr.OutOfOrderSequenceNumber.Code || code == kerr.InvalidProducerEpoch.Code
-	r.rejected = r.rejected || !kerr.TypedErrorForCode(code).Retriable && !followsDelay
 	k := seriesKey{kind: r.kind, code: code, resource: resource}
 	if r.Header.ClientID != nil {
 		k.client = *r.Header.ClientID

@@ -34,7 +34,7 @@ type Request struct {
 	watcher   Watcher      // nil: nobody wants to know
 	trace     Trace        // nil unless the request log follows it; set under Conn.out.mu
 	failed    bool         // Failed has counted it
-	rejected  bool         // with an error that no retry can fix
+	rejected  bool         // Rejected was called
 	lent      bool         // Lend was called
 	uses      atomic.Int32 // that have ended, of two: see used
 

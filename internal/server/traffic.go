@@ -11,6 +11,9 @@ import (
 // requests that cost a write, however small they are, and the bytes that use the link although no log stores or returns them.
 type traffic struct{ produced, consumed, produceRequests, commitRequests, otherIn, otherOut int64 }
 
+// Rejected counts a Produce request as traffic that no log stores. Call it before the response is queued.
+func (r *Request) Rejected() { r.rejected = true }
+
 func (t *traffic) add(r *Request, responseBytes int) {
 	switch key := int16(r.kind); {
 	case key == wire.KeyProduce && !r.rejected:

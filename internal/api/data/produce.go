@@ -427,6 +427,13 @@ func (op *produced) outcome(w *awaited, o purgatory.Outcome) (why string, err er
 	return "", nil // committed, whoever leads now
 }
 
+// isRejection reports whether an error concerns what the client wrote. The others, including the sequence and epoch errors
+// that follow a timeout, are caused by the cluster, and the retried request is ordinary produce traffic.
+func isRejection(code int16) bool {
+	followsDelay := code == kerr.OutOfOrderSequenceNumber.Code || code == kerr.InvalidProducerEpoch.Code
+	return !kerr.TypedErrorForCode(code).Retriable && !followsDelay
+}
+
 // reply leaves the answer with the connection, which sends it after the drain,
 // or when whoever committed the request flushes it.
 func (op *produced) reply() {
@@ -445,6 +452,9 @@ func (op *produced) reply() {
 					cause.Kind = report.EmptyRecords
 				}
 				op.req.FailedWith(p.Error, api.TopicLabel(op.resp.Topics[i].Name, op.resp.Topics[i].ID), why, cause)
+				if isRejection(p.Error) {
+					op.req.Rejected()
+				}
 			}
 		}
 	}
