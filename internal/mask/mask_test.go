@@ -73,6 +73,21 @@ func TestHostOfAHiddenMemberIsMasked(t *testing.T) {
 	}
 }
 
+func TestTrafficOfAHiddenClientIsMasked(t *testing.T) {
+	m := New(acl.Caller{Allows: func(_ acl.Operation, r acl.Resource, _ bool) bool { return r.Name == "mine" }},
+		metadata.Empty(), maphash.MakeSeed())
+	for _, kind := range []report.FlowKind{report.Produced, report.Consumed, report.Other} {
+		for id, shown := range map[string]bool{"consumer-mine-1": true, "consumer-theirs-1": false} {
+			client := report.Client{Kind: kind, ClientID: id, Family: report.ClientFamily(id)}
+			masked, _ := Apply(m, report.Activity{Clients: []report.ClientTraffic{{Client: client, Rates: []int64{7}}}})
+			got := masked.Clients[0]
+			if (got.ClientID == id) != shown || got.Family == client.Family || got.Kind != kind || got.Rates[0] != 7 {
+				t.Errorf("%s traffic of %s: %+v", kind, id, got)
+			}
+		}
+	}
+}
+
 func TestCauseIsHiddenWithItsMessage(t *testing.T) {
 	img := metadata.Empty()
 	m := New(acl.Caller{Allows: func(_ acl.Operation, r acl.Resource, _ bool) bool { return r.Name == "mine" }},
