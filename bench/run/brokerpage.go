@@ -17,7 +17,7 @@ func (all runs) brokerSection() string {
 	return fmt.Sprintf(`
 ## One broker on its own core
 
-One broker, Tidemark or Kafka, runs on its own core between Tidemark peers, which share the other cores with the clients.
+One broker, Tidemark or Kafka, runs on its own core. The other brokers run Tidemark, and share the other cores with the clients.
 Kafka's windows count only if JIT compilation took under %d%% of its CPU time, and are repeated otherwise.
 
 Prebuilt, uncompressed batches go to %d partitions on tmpfs over %d connections, without idempotence or consumers.
