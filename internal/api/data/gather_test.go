@@ -179,7 +179,9 @@ func TestAcknowledgementTakesNoGatheredAppends(t *testing.T) {
 	g.delay, g.mu.sampled, g.mu.previous = time.Hour, time.Now(), 1000
 	acknowledge := func(end model.Offset) {
 		p.send(at(end, 1))
-		for deadline := time.Now().Add(10 * time.Second); p.highWatermark() < end; runtime.Gosched() {
+		// Until the commit has been performed, the next append would end the round.
+		performed := func() bool { return p.highWatermark() >= end && r.parts[orders0].OnlyAppended() }
+		for deadline := time.Now().Add(10 * time.Second); !performed(); runtime.Gosched() {
 			if time.Now().After(deadline) {
 				t.Fatalf("offset %d was not committed", end)
 			}
