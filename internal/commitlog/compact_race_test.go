@@ -59,8 +59,10 @@ func TestReadersBesideCompaction(t *testing.T) {
 		return err
 	})
 	loop(func() error { return l.Flush(l.End()) })
-	passes := 0
+	compacted := make(chan struct{})
+	endPass := sync.OnceFunc(func() { close(compacted) })
 	loop(func() error {
+		defer endPass()
 		if _, err := l.RemoveDeleted(l.now()); err != nil {
 			return err
 		}
@@ -68,16 +70,18 @@ func TestReadersBesideCompaction(t *testing.T) {
 		if errors.Is(err, ErrInterrupted) {
 			err = nil
 		}
-		passes++
 		return err
 	})
 	for i := range 3000 {
+		if i == 1500 { // on a busy machine, the appends could end before the cleaner is scheduled
+			<-compacted
+		}
 		_, err := l.Append(keyed(l.End(), model.LeaderEpoch(i/500), 0, int64(i+2), kv{key: fmt.Sprint(i % 10), value: fmt.Sprint(i)}))
 		must(t, err)
 	}
 	close(done)
 	others.Wait()
-	if len(latest(t, l)) != fixed+10 || passes == 0 {
-		t.Errorf("%d keys after %d passes", len(latest(t, l)), passes)
+	if got := len(latest(t, l)); got != fixed+10 {
+		t.Errorf("%d keys, want %d", got, fixed+10)
 	}
 }
