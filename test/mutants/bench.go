@@ -16,9 +16,9 @@ import (
 	"time"
 )
 
-// own are the packages whose tests have to notice what the mutated package and the simulator don't.
-var own = []string{"replica", "partition", "commitlog", "controller", "producer", "fetcher", "logdir", "broker", "api/data", "api/groups",
-	"placement", "mirror", "mirror/metasync", "mirror/mirrorfetch", mirrorSimulator, "tier/remotelog", "cli/records"}
+// others are the packages whose tests have to notice what those of the mutated package don't, the cheapest first.
+var others = []string{"replica", "producer", "partition", "controller", "fetcher", "mirror", "mirror/metasync", "mirror/mirrorfetch",
+	"placement", "logdir", "tier/remotelog", "broker", "commitlog", simulator, mirrorSimulator, "api/data", "api/groups", "cli/records"}
 
 const (
 	simulator, mirrorSimulator = "sim", "sim/mirrors"
@@ -34,8 +34,8 @@ type bench struct {
 	ctx   context.Context
 	dir   string
 	seeds int
-	// simulated are the packages that the simulator is built from.
-	simulated map[string]bool
+	// builtFrom has the directories that each package's tests are built from.
+	builtFrom map[string][]string
 	sound     map[stage]bool // it passes without a mutation
 }
 
@@ -57,7 +57,7 @@ func newBench(ctx context.Context, seeds int) (*bench, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &bench{ctx: ctx, dir: dir, seeds: seeds, simulated: map[string]bool{}, sound: map[stage]bool{}}
+	b := &bench{ctx: ctx, dir: dir, seeds: seeds, builtFrom: map[string][]string{}, sound: map[stage]bool{}}
 	if err := b.fill(); err != nil {
 		b.close()
 		return nil, err
@@ -71,14 +71,14 @@ func (b *bench) fill() error {
 	if err := copyTree(b.dir, "."); err != nil {
 		return err
 	}
-	list := b.command("list", "-deps", "-test", "./internal/sim")
-	list.Stderr = os.Stderr
-	out, err := list.Output()
-	if err != nil {
-		return err
-	}
-	for name := range strings.FieldsSeq(string(out)) {
-		b.simulated[strings.TrimPrefix(name, "tidemark/")] = true
+	for _, pkg := range others {
+		list := b.command("list", "-deps", "-test", "./internal/"+pkg)
+		list.Stderr = os.Stderr
+		out, err := list.Output()
+		if err != nil {
+			return err
+		}
+		b.builtFrom[pkg] = strings.Fields(strings.ReplaceAll(string(out), "tidemark/", ""))
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func (b *bench) try(m mutation) (v verdict, err error) {
 }
 
 // order lists the cheapest stage first. The mutated package's own tests rebuild only that package, and detect most
-// mutants. A simulator that isn't built from the file is left out.
+// mutants. Tests that aren't built from that package are left out, because their failure would prove nothing.
 func (b *bench) order(m mutation) []stage {
 	if strings.HasPrefix(m.name, "history-") {
 		return []stage{{pkg: histories}}
@@ -152,15 +152,9 @@ func (b *bench) order(m mutation) []stage {
 	}
 	home := strings.TrimPrefix(path.Dir(m.file), "internal/")
 	stages := []stage{{pkg: home, quick: true}, {pkg: home}}
-	if strings.HasPrefix(m.name, "mirror-") {
-		stages = append(stages, stage{pkg: mirrorSimulator})
-	}
-	if b.simulated[path.Dir(m.file)] {
-		stages = append(stages, stage{pkg: simulator})
-	}
-	for _, pkg := range own {
-		if s := (stage{pkg: pkg}); !slices.Contains(stages, s) {
-			stages = append(stages, s)
+	for _, pkg := range others {
+		if pkg != home && slices.Contains(b.builtFrom[pkg], path.Dir(m.file)) {
+			stages = append(stages, stage{pkg: pkg})
 		}
 	}
 	return stages
