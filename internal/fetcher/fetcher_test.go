@@ -121,6 +121,26 @@ func TestIncrementalSession(t *testing.T) {
 	})
 }
 
+// A leader applies a request's forgotten partitions last, so one request cannot both end and renew a session entry.
+func TestReturningPartitionIsForgottenBeforeItIsNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(1)
+		defer b.f.Close()
+		b.follow(tpn(0), "", "\x01")
+		b.follow(tpn(1), "", "\x01")
+		pass(repeatAfter + time.Second + time.Millisecond) // a fetch is parked
+		b.leader.with(func() { b.leader.named, b.leader.forgot = nil, nil })
+		b.f.Remove([]model.TopicPartition{tpn(0)})
+		b.f.Add([]Assignment{b.assign(tpn(0))})
+		pass(2 * time.Second)
+		b.leader.with(func() {
+			if got := fmt.Sprint(b.leader.forgot[:2], b.leader.named[:2]); got != "[1 0] [0 1]" {
+				t.Errorf("forgotten and named in the next two requests: %s", got)
+			}
+		})
+	})
+}
+
 // KIP-101, KIP-279: the logs of an old leader and a new one meet again.
 func TestTruncatesWhatTheLeaderNeverHad(t *testing.T) {
 	for _, c := range []struct{ name, own, theirs string }{
