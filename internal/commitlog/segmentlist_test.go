@@ -154,6 +154,28 @@ func TestRemovedSegmentAboveTheRecoveryPoint(t *testing.T) {
 	}
 }
 
+// Otherwise the producer's next abort would also hide the committed record.
+func TestRecoveryEndsTheTransactionsOfARemovedSegment(t *testing.T) {
+	x := newTxnLog(t)
+	x.o.RecordStart = true
+	x.restart(true)
+	x.write(7, "committed", 1)
+	must(t, x.Roll())
+	x.finish(7, true)
+	must(t, x.Roll())
+	x.write(7, "aborted", 1)
+	x.finish(7, false)
+	must(t, errors.Join(x.Flush(x.End()), x.Close(false), x.o.FS.Remove(x.path(1, logSuffix))))
+
+	x.o.Clean, x.o.RecoveryPoint = false, 0
+	l := open(t, x.o)
+	wantMissing(t, l, 1, 2)
+	want := []AbortedTxn{{ProducerID: 7, First: 2, Last: 3, LSO: 4}}
+	if got := must2(l.AbortedTxns(2, 4)); !slices.Equal(got, want) {
+		t.Errorf("the aborted transactions are %v, want %v", got, want)
+	}
+}
+
 func TestTornSegmentIsNotTakenForATruncatedOne(t *testing.T) {
 	for name, truncate := range map[string]func(*Log, Options){
 		"truncation": func(l *Log, _ Options) { must2(l.TruncateTo(10)) },
