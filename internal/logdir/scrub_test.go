@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -56,6 +57,31 @@ func TestScrubResumesAfterARestart(t *testing.T) {
 		}
 		if s.runPass(); reads[0].Load() == 0 || reads[1].Load() == 0 {
 			t.Error("the next pass has skipped segments")
+		}
+	})
+}
+
+// Recovery would take a corrupt batch above the recovery point for a torn write, and truncate the log there.
+func TestCrashAfterAScrubKeepsTheRecordsAfterTheCorruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		d := openLeaders(t, disk, Settings{ScrubRate: 1 << 20}, 1)
+		p := d.Replicas()[0].P
+		d.produce(p, 20)
+		f, err := disk.Open("d/orders-0/00000000000000000000.log")
+		d.must(err)
+		_, err = f.WriteAt([]byte("rot"), 62)
+		d.must(errors.Join(err, f.Close()))
+		if (&dirScrub{d: d.all[0]}).runPass(); p.Log().Damages() == nil {
+			t.Fatal("the scrub has found no corruption")
+		}
+		crashed := disk.CrashClone(100, 1)
+		d.close(false)
+
+		d = openLeaders(t, crashed, Settings{}, 1)
+		defer d.close(false)
+		if end := d.Replicas()[0].P.LogEnd(); end != p.LogEnd() {
+			t.Errorf("the log ends at %d, want %d", end, p.LogEnd())
 		}
 	})
 }
