@@ -16,6 +16,20 @@ import (
 	"tidemark/internal/metadata"
 )
 
+func TestMergeKeepsTheLaterSighting(t *testing.T) {
+	var newer History
+	play(&newer, 1, "0:", "10: DISK_FULL broker:3")
+	older := newer.Clone()
+	play(&newer, 1, "20: DISK_FULL broker:3")
+	newer.Merge(older.Clone())
+	older.Merge(newer.Clone())
+	for name, h := range map[string]*History{"newer": &newer, "older": &older} {
+		if got := h.Records[0].LastSeen; !got.Equal(second(20)) {
+			t.Errorf("the %s copy was last seen at %v, want %v", name, got, second(20))
+		}
+	}
+}
+
 func TestAnotherNodeContinuesAnIncident(t *testing.T) {
 	var one, two History
 	play(&one, 1, "0:", "10: DISK_FULL broker:3")
