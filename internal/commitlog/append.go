@@ -210,7 +210,7 @@ func (l *Log) maybeRoll(cfg *Config, r *run, snapshot bool) (bool, error) {
 		full = size+int64(len(r.p)) > cfg.SegmentBytes ||
 			x.placeCount() >= cfg.IndexMaxBytes/indexEntrySize ||
 			x.stampCount() >= cfg.IndexMaxBytes/timeEntrySize-1 ||
-			l.tooOld(cfg, s, r.maxTimestamp)
+			l.tooOld(cfg, s, r.maxTimestamp) || l.epochMayDecrease()
 	}
 	if !full && span <= math.MaxInt32 {
 		return false, nil
@@ -220,6 +220,13 @@ func (l *Log) maybeRoll(cfg *Config, r *run, snapshot bool) (bool, error) {
 		base = r.first
 	}
 	return true, l.roll(base, snapshot)
+}
+
+// epochMayDecrease reports whether the log has neither records nor epochs, as after a truncation to its log start offset.
+// The active segment can still have deleted batches, and after an unclean election their leader epoch can be higher than that
+// of the next batch. Within one segment, recovery and the verification of uploads would take that for corruption.
+func (l *Log) epochMayDecrease() bool {
+	return len(l.epochs.entries()) == 0 && l.End() == l.Start()
 }
 
 // tooOld compares the incoming batch's time with that of the segment's first

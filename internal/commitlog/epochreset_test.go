@@ -10,16 +10,14 @@ import (
 
 // After an unclean election, a follower truncates to its log start offset and copies records of an earlier epoch.
 func TestCrashAfterATruncationToTheLogStartKeepsLowerEpochs(t *testing.T) {
-	for _, start := range []model.Offset{1, 3} {
+	for _, start := range []model.Offset{1, 2, 3, 5} { // 3 is inside a batch, and 5 is the log end
 		for _, checkpointed := range []model.Offset{0, start} {
 			t.Run(fmt.Sprintf("start %d, checkpoint %d", start, checkpointed), func(t *testing.T) {
 				o := memOptions(newMem(t))
 				o.RecordStart = true
 				failOnWarnings(t, &o)
 				l := open(t, o)
-				for off := range start + 2 {
-					must2(l.Append(batch(off, 5, 1, 0, 10)))
-				}
+				must2(l.Append(slices.Concat(batch(0, 5, 1, 0, 10), batch(1, 5, 1, 0, 10), batch(2, 5, 3, 0, 10))))
 				must(t, l.AdvanceStart(start))
 				must(t, l.SetStartCause(StartCause{Name: "leader", Permitted: start}))
 				must2(l.TruncateTo(start))
@@ -40,14 +38,13 @@ func TestCrashAfterATruncationToTheLogStartKeepsLowerEpochs(t *testing.T) {
 	}
 }
 
-func TestRecoveryRejectsALowerEpochAfterTheLogStart(t *testing.T) {
-	o := memOptions(newMem(t))
-	l := open(t, o)
-	for off, epoch := range []model.LeaderEpoch{5, 5, 3} {
-		must2(l.Append(batch(model.Offset(off), epoch, 1, 0, 10)))
-	}
-	o.LogStart = 1
-	if l = open(t, o); l.End() != 2 {
-		t.Errorf("the log ends at %d, want 2", l.End())
+// Kafka Streams deletes all records of its repartition topics every few seconds.
+func TestAppendToAnEmptiedLogDoesNotRoll(t *testing.T) {
+	l := open(t, memOptions(newMem(t)))
+	for off := range model.Offset(3) {
+		if must2(l.Append(batch(off, 5, 1, 0, 10))).Rolled {
+			t.Errorf("the append at offset %d has rolled the segment", off)
+		}
+		must(t, l.AdvanceStart(l.End()))
 	}
 }

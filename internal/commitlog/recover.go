@@ -283,7 +283,7 @@ func (ld *loader) scanSegment(s *segment, from resumeAt, upper model.Offset, txn
 	}
 	defer h.release()
 	w := s.walk(h.f, from, size, upper)
-	w.epochs, w.start = ld.savedEpochs, max(ld.o.LogStart, ld.mu.startRecord.Permitted)
+	w.epochs = ld.savedEpochs
 	for {
 		b, pos, err := w.step()
 		if err == io.EOF {

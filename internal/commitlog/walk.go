@@ -20,7 +20,6 @@ type walk struct {
 	epoch  model.LeaderEpoch // nor is any of an earlier one
 	then   *segment          // the next one; nil: not to be looked at
 	epochs []EpochEntry      // of the checkpoint; see mayResetEpoch
-	start  model.Offset      // of the log, during recovery; see followsDeleted
 	bad    int64             // position of what step has refused
 }
 
@@ -74,8 +73,7 @@ func (w *walk) check(b record.Batch, end int64) error {
 		return ErrOffsetOrder
 	case b.LastOffset() >= w.upper:
 		return errOverlap
-	case epoch < w.epoch && epoch != model.NoLeaderEpoch && // a topic's format may have been downgraded
-		!mayResetEpoch(w.epochs, b) && !w.followsDeleted(w.next):
+	case epoch < w.epoch && epoch != model.NoLeaderEpoch && !mayResetEpoch(w.epochs, b): // a topic's format may have been downgraded
 		return fmt.Errorf("leader epoch %d after %d: %w", epoch, w.epoch, ErrCorrupt)
 	case base > w.next || epoch > w.epoch:
 		return w.checkJump(b, end)
@@ -111,8 +109,7 @@ func (w *walk) checkJump(b record.Batch, end int64) error {
 		if base < b.NextOffset() {
 			return base >= w.next
 		}
-		return h.LeaderEpoch() >= max(w.epoch, 0) && h.LeaderEpoch() < b.LeaderEpoch() &&
-			!predatesEpochs(w.epochs, b) && !w.followsDeleted(b.NextOffset())
+		return h.LeaderEpoch() >= max(w.epoch, 0) && h.LeaderEpoch() < b.LeaderEpoch() && !predatesEpochs(w.epochs, b)
 	}
 	if !h.Wrapper() && !contradicts(h.HeaderOffset()) {
 		return nil
