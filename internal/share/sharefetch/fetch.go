@@ -132,6 +132,7 @@ func (x *exchange) endAndUnlock() {
 	x.l.mu.Lock()
 	if x.session.fetch == x {
 		x.session.fetch = nil
+		x.session.passTurn(x.parts)
 	}
 	x.l.mu.Unlock()
 	x.release()

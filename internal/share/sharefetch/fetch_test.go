@@ -34,15 +34,42 @@ func TestFetchAndAcknowledge(t *testing.T) {
 			c.fetch("1:0-9/1", acks(0, 0, 9, share.Accept)) // the partitions take turns
 			c.acknowledge(nil, acks(1, 0, 9, share.Release))
 			c.limits.MaxRecords, c.limits.Exact = 12, true
-			c.fetch("1:0-9/2 1:10-11/1")
+			c.fetch("0:10-21/1")
 			c.limits.MaxRecords, c.limits.MaxBytes = 100, 1
-			c.fetch("0:10-19/1")
+			c.fetch("1:0-9/2")
 			if s := b.Stats(); s.Acks[share.Accept] != 10 || s.Acks[share.Release] != 10 || s.Sessions != 1 || s.SessionPartitions != 2 ||
-				s.Windows[1].Acquired != 12 || s.Windows[1].Head.Member != "a" || s.Windows[1].Readable != 30 {
+				s.Windows[1].Acquired != 10 || s.Windows[1].Head.Member != "a" || s.Windows[1].Readable != 30 {
 				t.Errorf("%+v", s)
 			}
 			c.close()
 			b.wantIdle()
+		})
+	}
+}
+
+// Partitions with a backlog take turns, whichever requests the member sends between its fetches.
+func TestEveryBacklogGetsItsTurn(t *testing.T) {
+	for name, between := range map[string]func(*client, Named){
+		"commitSync":  func(c *client, accepted Named) { c.acknowledge(nil, accepted) },
+		"new session": func(c *client, _ Named) { c.epoch = openEpoch },
+		"fetch of no records": func(c *client, accepted Named) {
+			c.expect(<-c.send(&Fetch{}, accepted), "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, 4, func(b *broker) {
+				c, backlogs := b.client("a"), []int32{0, 1, 3}
+				c.fetch("")
+				for _, p := range slices.Repeat(backlogs, 3) {
+					b.produce(p, 10)
+				}
+				for first := model.Offset(0); first < 30; first += 10 {
+					for _, p := range backlogs {
+						c.fetch(fmt.Sprintf("%d:%d-%d/1", p, first, first+9))
+						between(c, acks(p, first, first+9, share.Accept))
+					}
+				}
+			})
 		})
 	}
 }

@@ -42,6 +42,7 @@ type session struct {
 	owner   fair.Owner
 	epoch   int32 // of the next request
 	entries []*entry
+	turn    int // the next fetch starts at this index of entries, modulo their number
 	byID    map[model.TopicIDPartition]*entry
 	fetch   *exchange // the latest, until its fetch ends
 	closed  bool
@@ -94,11 +95,22 @@ func (l *Leader) admit(x *exchange) (earlier *exchange, err error) {
 	x.serial = s.number(time.Now())
 	s.fetch, x.parts = x, make([]part, len(s.entries))
 	for i := range x.parts {
-		// The partitions take turns at being first, because that one can use up MaxRecords.
-		e := s.entries[(i+max(int(r.Epoch)-1, 0))%len(s.entries)]
+		e := s.entries[(s.turn+i)%len(s.entries)]
 		x.parts[i].ID, x.parts[i].entry = e.id, e
 	}
 	return earlier, nil
+}
+
+// passTurn makes the next fetch start after the first partition that has delivered records, because that one
+// can use up MaxRecords. Requests that deliver nothing must not count: at a fixed rhythm, they would skip
+// the same partitions in every round (KAFKA-21344).
+func (s *session) passTurn(parts []part) {
+	for i := range parts {
+		if len(parts[i].Acquired) > 0 {
+			s.turn = slices.Index(s.entries, parts[i].entry) + 1
+			return
+		}
+	}
 }
 
 // number returns the serial number for a fetch. A member that was silent may have expired, and so counts as
@@ -134,7 +146,7 @@ func (l *Leader) openLocked(r *Request, replaced *session) (*session, error) {
 		l.mu.groups[s.group.id] = s.group
 	}
 	if replaced != nil { // a client that reopens its session after every error must still get records
-		s.serial, s.fetched = replaced.serial, replaced.fetched
+		s.serial, s.fetched, s.turn = replaced.serial, replaced.fetched, replaced.turn
 	}
 	if l.mu.conns[s.conn] == nil {
 		conn := s.conn
