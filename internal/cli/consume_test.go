@@ -17,7 +17,9 @@ func TestConsumeExitEnds(t *testing.T) {
 	n.must(t, "a\nb\nc\n", "produce", "ends", "--partition", "0")
 	for _, tt := range []struct{ args, want string }{
 		{"--from-beginning", "a\nb\nc\n"},
-		{"", ""},
+		{"", "a\nb\nc\n"},
+		{"--partition 0", "a\nb\nc\n"},
+		{"--last 0", ""},
 		{"--offset 1", "b\nc\n"},
 		{"--offset 100", ""},
 		{"--offset @0", "a\nb\nc\n"},

@@ -71,7 +71,10 @@ func TestReleasedCommandsAndFlagsExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := surface(Commands())
-	for line := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n") {
+	changedDefaults := strings.NewReplacer( // each has an upgrade step in the changelog
+		`consume --isolation-level "" string "read_uncommitted"`, `consume --isolation-level "" string "read_committed"`,
+	)
+	for line := range strings.SplitSeq(changedDefaults.Replace(strings.TrimSpace(string(text))), "\n") {
 		if !slices.Contains(now, line) {
 			t.Errorf("removed or changed since fbca892: %s", line)
 		}

@@ -30,6 +30,8 @@ type bounds struct {
 	back  *tailReader
 	left  map[int32]*span // none is empty after prune
 
+	hidden hiddenRanges // at startup, with --exit
+
 	progress io.Writer // for the reason of a wait
 
 	assignment struct { // this member's partitions
@@ -46,7 +48,11 @@ func findBounds(ctx context.Context, progress io.Writer, cl *kgo.Client, topic s
 	e.assignment.partitions, e.assignment.uncommitted = map[int32]bool{}, map[int32]int64{}
 	var end map[int32]int64
 	err := e.await(ctx, func(ctx context.Context) (err error) {
-		end, err = f.endOffsets(ctx, e.adm, topic)
+		if f.exit && f.committed() {
+			end, e.hidden, err = f.stableOffsets(ctx, e.adm, topic)
+		} else {
+			end, err = f.endOffsets(ctx, e.adm, topic)
+		}
 		return err
 	})
 	if err != nil {
@@ -105,6 +111,9 @@ func (e *bounds) begin(ctx context.Context) error {
 		}
 		if s.next = max(at, start[p]); !known && e.f.group != "" {
 			e.assignment.uncommitted[p] = min(s.next, s.end)
+		}
+		if s.next >= e.hidden[p].end {
+			delete(e.hidden, p)
 		}
 	}
 	if !e.f.exit { // --last also follows the partitions that have none of the last records

@@ -47,6 +47,11 @@ func NewConsume(env command.Env) *cobra.Command {
 values are written unchanged to a pipe or file. On a terminal, control
 characters are shown as escapes such as \u001b.
 
+Without a start position or a group, --exit starts at the beginning. Records of
+aborted transactions are skipped. If an open transaction hides records, --exit
+prints the earlier ones, names the partition and exits with 1. To print every
+stored record, use --isolation-level read_uncommitted.
+
 With -o json, each line is an object with the fields of the record; a null key
 is omitted. Data that JSON strings cannot represent is also given in keyBase64,
 valueBase64 and headerList. tidemark produce --json reads this format.
@@ -68,15 +73,19 @@ A group also commits the offsets of records that the filter skips.
 written out; any other is delivered again. --from-beginning applies where the
 group has no start offset, and --exit waits for the other members too. A pipe
 takes more records than head prints, so limit them with --max-messages.`,
-		Example: `  tidemark consume greetings --from-beginning --exit
+		Example: `  tidemark consume greetings --exit
   tidemark consume greetings --last 5 --exit -o json
   tidemark consume greetings --group readers --from-beginning --max-messages 1
   tidemark consume greetings --offset @1700000000000 --partition 0 --exit
-  tidemark consume greetings --from-beginning --exit --decode
-  tidemark consume greetings --from-beginning --exit --filter 'value~hello'`,
+  tidemark consume greetings --exit --decode
+  tidemark consume greetings --exit --filter 'value~hello'`,
 		Args: flags.ExactArgs(1, "one topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.isolationGiven = cmd.Flags().Changed("isolation-level")
+			startGiven := cmd.Flags().Changed("from-beginning") || cmd.Flags().Changed("last") || f.offsets != ""
+			if f.exit && !startGiven && f.group == "" && f.shareGroup == "" {
+				f.fromBeginning = true
+			}
 			err := runConsume(cmd.Context(), env, args[0], f)
 			if errors.Is(err, kerr.GroupAuthorizationFailed) {
 				err = &client.DeniedError{Operation: acl.Read,
@@ -93,13 +102,13 @@ takes more records than head prints, so limit them with --max-messages.`,
 	flags.NonEmpty(c, "share-group")
 	c.Flags().StringVar(&f.rack, "rack", "", "set client.rack, to fetch from an in-sync replica in this rack")
 	flags.NonEmpty(c, "rack")
-	c.Flags().BoolVar(&f.fromBeginning, "from-beginning", false, "start at the earliest offset (default: the latest)")
+	c.Flags().BoolVar(&f.fromBeginning, "from-beginning", false, "start at the earliest offset (default with --exit and no group)")
 	c.Flags().StringVar(&f.offsets, "offset", "", "start each partition at this offset or time: a date, a duration ago, or @MILLISECONDS")
 	c.Flags().IntVar(&f.last, "last", 0, "start with the last N records of the topic")
 	c.Flags().Int32VarP(&f.partition, "partition", "p", -1, "read only this partition")
 	c.Flags().IntVarP(&f.count, "max-messages", "n", 0, "exit after this many records (0: no limit)")
 	c.Flags().BoolVarP(&f.exit, "exit", "e", false, "exit after reading the records that existed at startup")
-	c.Flags().StringVar(&f.isolation, "isolation-level", "read_uncommitted", "read_uncommitted or read_committed")
+	c.Flags().StringVar(&f.isolation, "isolation-level", "read_committed", "read_committed or read_uncommitted")
 	c.Flags().StringVarP(&f.keySeparator, "key-separator", "K", "", "print the key and this separator before the value")
 	f.decode.add(c)
 	c.MarkFlagsMutuallyExclusive("from-beginning", "offset", "last")
@@ -219,8 +228,11 @@ func runConsume(ctx context.Context, env command.Env, topic string, f consumeFla
 	if err == nil && f.shareGroup != "" {
 		return unlessStopped(ctx, f.consumeQueue(ctx, env, opts, ops.NewAdmin(asking), topic))
 	}
-	if ctx.Err() != nil || err != nil || f.exit && until.reached() {
+	if ctx.Err() != nil || err != nil {
 		return unlessStopped(ctx, err)
+	}
+	if f.exit && until.reached() {
+		return until.hiddenError()
 	}
 	_, err = f.stream(ctx, env, opts, topic, until)
 	return f.explainJoin(ctx, ops.NewAdmin(asking), err)
@@ -240,6 +252,9 @@ func (f consumeFlags) stream(ctx context.Context, env command.Env, opts []kgo.Op
 	p := newPrinter(env, cl, topic, f, until)
 	if err = p.run(ctx); errors.Is(err, syscall.EPIPE) {
 		return p.count, nil
+	}
+	if err == nil && until != nil && ctx.Err() == nil && !p.hasCount() {
+		err = until.hiddenError()
 	}
 	return p.count, unlessStopped(ctx, err)
 }

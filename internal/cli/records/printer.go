@@ -52,9 +52,10 @@ func (p *printer) run(ctx context.Context) error {
 	return nil
 }
 
-func (p *printer) done() bool {
-	return p.f.count > 0 && p.count >= p.f.count || p.until != nil && p.until.reached()
-}
+func (p *printer) done() bool { return p.hasCount() || p.until != nil && p.until.reached() }
+
+// hasCount reports whether --max-messages is reached.
+func (p *printer) hasCount() bool { return p.f.count > 0 && p.count >= p.f.count }
 
 // poll waits for records, and looks for the reason if none arrive.
 func (p *printer) poll(ctx context.Context) (kgo.Fetches, error) {
@@ -105,6 +106,9 @@ func (p *printer) poll(ctx context.Context) (kgo.Fetches, error) {
 func (p *printer) explain(ctx context.Context) {
 	p.idleTimeout *= 2
 	why := p.f.StallReason(ctx, p.topic)
+	if why == "" && p.until == nil {
+		why = p.transactionReason(ctx)
+	}
 	switch {
 	case why != "":
 	case p.f.group != "" && !joined(p.cl):
@@ -136,7 +140,7 @@ func joined(cl *kgo.Client) bool {
 func (p *printer) print(ctx context.Context, fetches kgo.Fetches) error {
 	var printed []*kgo.Record
 	for r := range fetches.RecordsAll() {
-		if p.f.count > 0 && p.count >= p.f.count {
+		if p.hasCount() {
 			break
 		}
 		if p.until != nil && !p.until.wants(r) || p.f.tooEarly(r) {

@@ -73,8 +73,7 @@ flags do the same for keys. To encode only keys, use --key-format schema
 		Example: `  echo hello | tidemark produce greetings
   printf 'k1:one\nk2:two\n' | tidemark produce greetings --key-separator :
   echo '{"key": "k", "value": "v"}' | tidemark produce greetings --json
-  tidemark consume greetings --from-beginning --exit -o json \
-    --isolation-level read_committed | tidemark produce copy --json`,
+  tidemark consume greetings --exit -o json | tidemark produce copy --json`,
 		Args: flags.ExactArgs(1, "one topic"),
 		RunE: func(cmd *cobra.Command, args []string) error { return runProduce(cmd.Context(), env, args[0], f) },
 	}
