@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
 	"tidemark/internal/setting"
+	"tidemark/internal/wording"
 )
 
 // min.insync.racks changes only together with the partition epoch, and a leader takes both from the same
@@ -164,8 +165,8 @@ func (c *Core) checkNewRacks(img *metadata.Image, r metadata.Resource, topics []
 		}
 	}
 	if count > 0 {
-		return fail(InvalidConfig, "Cannot set %s=%d: the replicas of %d partition(s) span too few racks; %s. Raise the replication "+
-			"factor, or run tidemark rebalance.", metadata.MinRacksConfig, n, count, first)
+		return fail(InvalidConfig, "Cannot set %s=%d: the replicas of %s span too few racks; %s. Raise the replication "+
+			"factor, or run tidemark rebalance.", metadata.MinRacksConfig, n, wording.Count(count, "partition"), first)
 	}
 	return Result{}
 }

@@ -314,12 +314,12 @@ func TestMinRacksIsRejectedWithTheNumbers(t *testing.T) {
 	s := newSites(t, "aabb")
 	s.want(s.topic("narrow", "", 1, 2), "")
 	s.want(s.topic("single", "", 1), "")
-	s.want(s.configure("", "min.insync.racks=3"), `the 4 broker(s) are in only 2 rack(s): ["a" "b"]`)
-	s.want(s.configure("", "min.insync.racks=2"), `1 partition(s) span too few racks; narrow-0 has 2 replica(s) on broker(s) [1 2] in 1`)
-	s.want(s.configure("single", "min.insync.racks=2"), "single-0 has 1 replica(s)")
+	s.want(s.configure("", "min.insync.racks=3"), `the brokers are in only 2 racks: a, b`)
+	s.want(s.configure("", "min.insync.racks=2"), `1 partition span too few racks; narrow-0 has 2 replicas on brokers 1, 2 in 1`)
+	s.want(s.configure("single", "min.insync.racks=2"), "single-0 has 1 replica on")
 	s.want(s.configure("narrow", "min.insync.racks=1"), "")
 	s.want(s.configure("", "min.insync.racks=2"), "")
-	s.want(s.configure("narrow", "min.insync.racks"), "narrow-0 has 2 replica(s)")
+	s.want(s.configure("narrow", "min.insync.racks"), "narrow-0 has 2 replicas")
 	for setting, text := range map[string]string{"min.insync.racks=0": "at least 1", "min.insync.racks=two": "Invalid value",
 		"min.insync.racks.relaxed=1": "the controller writes", metadata.AnyRelaxedKey + "=x": "the controller writes",
 		metadata.TopicRacksKey(s.img.Topics.ByName.Get("narrow").ID): "the controller writes",
@@ -331,12 +331,12 @@ func TestMinRacksIsRejectedWithTheNumbers(t *testing.T) {
 	s.want(s.topic("u", "", 1, 3), "")
 	more := MorePartitions{Name: "u", Count: 2, Assignments: [][]model.BrokerID{{1, 2}}}
 	s.want(s.decide(&CreatePartitions{Topics: []MorePartitions{more}}).(*CreatePartitionsResponse).Topics[0].Result, "cannot be met")
-	for text, to := range map[string][]model.BrokerID{"1,2 would span 1 rack(s)": {1, 2}, "3 would span 1 rack(s)": {3}, "": {2, 4}} {
+	for text, to := range map[string][]model.BrokerID{"1, 2 would span 1 rack,": {1, 2}, "3 would span 1 rack,": {3}, "": {2, 4}} {
 		r := &AlterPartitionReassignments{AllowRFChange: true, Partitions: []Reassign{{Partition: tp("u-0"), Replicas: to}}}
 		s.want(s.decide(r).(*AlterPartitionReassignmentsResponse).Partitions[0].Result, text)
 	}
 	s = newSites(t, "ab-")
-	s.want(s.configure("", "min.insync.racks=2"), "1 of 3 broker(s) have no rack: [3]")
+	s.want(s.configure("", "min.insync.racks=2"), "broker.rack is not set on broker 3")
 }
 
 func TestMinRacksNeedsCapableNodes(t *testing.T) {
@@ -348,7 +348,7 @@ func TestMinRacksNeedsCapableNodes(t *testing.T) {
 	s.want(s.topic("t", "2", 1, 3), "")
 	s.want(s.join(4, "b", false), "does not support min.insync.racks")
 	s.want(s.join(5, "", true), "has no rack")
-	s.want(s.join(3, "a", true), `cannot move from rack "b" to rack "a": the replicas of 1 partition(s)`)
+	s.want(s.join(3, "a", true), `cannot move from rack "b" to rack "a": the replicas of 1 partition,`)
 	s.want(s.join(3, "c", true), "")
 	if slices.Contains(s.part("t").ISR, 3) {
 		t.Error("a broker stayed in the ISR while its rack changed")

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
+	"tidemark/internal/wording"
 )
 
 // checkRackSupport rejects a value above 1 that the cluster's nodes cannot enforce or its racks cannot meet.
@@ -21,12 +22,12 @@ func (c *Core) checkRackSupport(img *metadata.Image, n int) Result {
 	}
 	ids := brokerIDs(img)
 	if missing := kept(ids, func(id model.BrokerID) bool { return img.RackOf(id) == "" }); len(missing) > 0 {
-		return fail(InvalidConfig, cannot+"%d of %d broker(s) have no rack: %v. Set broker.rack and restart them.",
-			n, len(missing), len(ids), missing)
+		return fail(InvalidConfig, cannot+"broker.rack is not set on %s. Set it, which requires a restart.",
+			n, wording.Named("broker", missing))
 	}
 	if img.RackSpan(ids) < n {
-		return fail(InvalidConfig, cannot+"the %d broker(s) are in only %d rack(s): %q. Add brokers in another rack.",
-			n, len(ids), img.RackSpan(ids), rackNames(img, ids))
+		return fail(InvalidConfig, cannot+"the brokers are in only %s: %s. Add brokers in another rack.",
+			n, wording.Count(img.RackSpan(ids), "rack"), wording.List(rackNames(img, ids)))
 	}
 	return Result{}
 }
@@ -41,7 +42,8 @@ func rackNames(img *metadata.Image, ids []model.BrokerID) []string {
 }
 
 func describeSpan(img *metadata.Image, ids []model.BrokerID) string {
-	return fmt.Sprintf("%d replica(s) on broker(s) %v in %d rack(s) %q", len(ids), ids, img.RackSpan(ids), rackNames(img, ids))
+	return fmt.Sprintf("%s on %s in %s (%s)", wording.Count(len(ids), "replica"), wording.Named("broker", ids),
+		wording.Count(img.RackSpan(ids), "rack"), wording.List(rackNames(img, ids)))
 }
 
 // newTopicRacks validates a new topic against min.insync.racks, and takes that config out of configs.
@@ -156,7 +158,7 @@ func checkRackRegistration(img *metadata.Image, r *RegisterBroker) Result {
 	if len(broken) == 0 {
 		return Result{}
 	}
-	return fail(InvalidRegistration, "Broker %d cannot move from rack %q to rack %q: the replicas of %d partition(s), such as %s, "+
-		"would span fewer racks than %s=%d. Restore broker.rack, or drain the broker first.", r.Broker, old.Rack, r.Rack, len(broken),
-		broken[0].name(), metadata.MinRacksConfig, img.RackRule(broken[0].topic.ID).Configured)
+	return fail(InvalidRegistration, "Broker %d cannot move from rack %q to rack %q: the replicas of %s, such as %s, "+
+		"would span fewer racks than %s=%d. Restore broker.rack, or drain the broker first.", r.Broker, old.Rack, r.Rack,
+		wording.Count(len(broken), "partition"), broken[0].name(), metadata.MinRacksConfig, img.RackRule(broken[0].topic.ID).Configured)
 }

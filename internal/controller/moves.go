@@ -41,7 +41,7 @@ func (c *Core) decidePlacement(t *step, r *ApplyPlacement) {
 	if len(r.Fill) > 0 {
 		value := placement.FillValue(r.Fill)
 		t.emit(configRecord(placement.Resource, placement.FillKey, &value))
-		t.notePlacement(IntentChanged, "self-healing fills broker(s) "+value)
+		t.notePlacement(IntentChanged, "self-healing fills these brokers: "+value)
 	}
 }
 

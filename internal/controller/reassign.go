@@ -6,6 +6,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
+	"tidemark/internal/wording"
 )
 
 // decideReassign starts, replaces or cancels moves of replicas (KIP-455). A move
@@ -53,8 +54,9 @@ func (c *Core) reassign(t *step, r *Reassign, allowRF bool) Result {
 	}
 	id := model.TopicIDPartition{TopicID: where.topic.ID, Partition: where.index}
 	if placement.DropsLastComplete(t.img, c.gaps, id, p.Replicas, r.Replicas) {
-		return fail(InvalidAssignment, "Cannot reassign %s: the remaining replica(s) on broker(s) %v lack committed records. "+
-			"Keep a complete replica, or delete those records first; see tidemark durability.", r.Partition, r.Replicas)
+		return fail(InvalidAssignment, "Cannot reassign %s: the remaining replicas on %s lack committed records. "+
+			"Keep a complete replica, or delete those records first; see tidemark durability.", r.Partition,
+			wording.Named("broker", r.Replicas))
 	}
 	ch := c.newChange(t.img, where)
 	el := c.eligibility(t.img)
@@ -94,14 +96,15 @@ func (c *Core) cancelReassign(t *step, where ref) Result {
 			"an unclean leader election.", where.name())
 	}
 	if ch.mayDropLastCopy(ch.next.ISR, minus(p.ISR, ch.next.ISR)) {
-		return fail(InvalidAssignment, "Cannot cancel the reassignment of %s: the in-sync replica(s) on broker(s) %v lack committed "+
+		return fail(InvalidAssignment, "Cannot cancel the reassignment of %s: the in-sync replicas on %s lack committed "+
 			"records, which a new replica may have. Let it complete, reassign to all current replicas, or delete those records "+
 			"first; see tidemark durability.",
-			where.name(), ch.next.ISR)
+			where.name(), wording.Named("broker", ch.next.ISR))
 	}
 	if need := ch.next.MinRacks(ch.rules.racks); need > 1 && t.img.RackSpan(ch.next.ISR) < min(need, t.img.RackSpan(p.ISR)) {
-		return fail(InvalidAssignment, "Cannot cancel the reassignment of %s: without the new replica(s) on broker(s) %v, the ISR "+
-			"would span fewer racks than min.insync.racks=%d. Let it complete, or lower that value first.", where.name(), p.Adding, need)
+		return fail(InvalidAssignment, "Cannot cancel the reassignment of %s: without the new replicas on %s, the ISR "+
+			"would span fewer racks than min.insync.racks=%d. Let it complete, or lower that value first.", where.name(),
+			wording.Named("broker", p.Adding), need)
 	}
 	if len(ch.next.ISR) == 0 {
 		ch.next.ISR = []model.BrokerID{back[0]}

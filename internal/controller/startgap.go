@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
 	"tidemark/internal/recovery"
+	"tidemark/internal/wording"
 )
 
 // Limits of the protection of replicas that lack committed records:
@@ -129,8 +130,8 @@ func (ch *change) mayDropLastCopy(isr, removed []model.BrokerID) bool {
 
 // noteGapHold reports why a reassignment does not complete although its new replicas are in sync.
 func (t *step) noteGapHold(ch *change) {
-	t.notePlacement(MoveBlocked, fmt.Sprintf("the reassignment of %s is waiting: the replica(s) on broker(s) %v may be the last "+
-		"with some committed records; see tidemark explain", ref{ch.topic, ch.index}.name(), ch.next.Removing))
+	t.notePlacement(MoveBlocked, fmt.Sprintf("the reassignment of %s is waiting: the replicas on %s may be the last "+
+		"with some committed records; see tidemark explain", ref{ch.topic, ch.index}.name(), wording.Named("broker", ch.next.Removing)))
 }
 
 // completeHeldReassignments re-evaluates the reassignments that the gaps may have held back,

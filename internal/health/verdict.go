@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
+	"tidemark/internal/wording"
 )
 
 // MaxReportAge is the age up to which a report counts. It is shorter than the time that a signal
@@ -63,7 +64,7 @@ func (v Verdict) String() string {
 	case Starved:
 		return fmt.Sprintf("the process of broker %d is paused for %s at a time", v.Broker, delay)
 	case SlowFollower:
-		return fmt.Sprintf("broker %d takes %s to acknowledge records from broker(s) %v", v.Broker, compared, v.Witnesses)
+		return fmt.Sprintf("broker %d takes %s to acknowledge records from %s", v.Broker, compared, wording.Named("broker", v.Witnesses))
 	case SlowLeader:
 		return fmt.Sprintf("replication from broker %d to all its followers takes %s", v.Broker, compared)
 	case ClientsCutOff:

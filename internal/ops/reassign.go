@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/acl"
 	"tidemark/internal/model"
 	"tidemark/internal/placement"
+	"tidemark/internal/wording"
 )
 
 // Reassignment is a validated set of explicit moves, or of cancellations.
@@ -70,7 +71,7 @@ func (a *Admin) PlanReassignment(ctx context.Context, targets []Assignment) (*Re
 		}
 	}
 	if narrowed > 0 {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("%d partition(s) will span fewer racks than now", narrowed))
+		r.Warnings = append(r.Warnings, wording.Count(narrowed, "partition")+" will span fewer racks than now")
 	}
 	for _, id := range slices.Sorted(maps.Keys(offline)) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("broker %d is offline; moves to it wait until it returns", id))
@@ -152,8 +153,8 @@ func (a *Admin) PlanCancellation(ctx context.Context, topics []string) (*Reassig
 		}
 	}
 	if managed > 0 {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("%d move(s) of the controller continue; cancel their drain or rebalance with "+
-			"--cancel, or unset the config that \"tidemark reassign status\" shows", managed))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the controller continues %s; cancel their drain or rebalance with "+
+			"--cancel, or unset the config that \"tidemark reassign status\" shows", wording.Count(managed, "move")))
 	}
 	moves, _, err := a.DirMoves(ctx)
 	r.revert(moves, func(m DirMove) bool { return selected(m.Topic) })

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/wording"
 )
 
 // Admit returns why the intent can't change from c.Intent to next, or nil. It validates only what
@@ -28,8 +29,8 @@ func (c *Cluster) Admit(next *Intent) error {
 		return err
 	}
 	if ids := after.withoutRack(); len(ids) > 0 && slices.Contains(added.Rebalance, GoalRacks) {
-		return fmt.Errorf("cannot repair the rack spread: broker.rack is not set on broker(s) %s; set it, or omit the goal %q",
-			joinList(ids), GoalRacks)
+		return fmt.Errorf("cannot repair the rack spread: broker.rack is not set on %s; set it, or omit the goal %q",
+			wording.Named("broker", ids), GoalRacks)
 	}
 	if len(added.Drains)+len(added.Factors) == 0 {
 		return nil
@@ -121,7 +122,7 @@ func (c *Cluster) admitMoves(after *Cluster, added *Intent) error {
 	if b.Goal == GoalFactor {
 		what = "change the replication factor of topic " + b.Topic
 	}
-	return fmt.Errorf("cannot %s: %d replica(s) cannot be placed; for %s, %s", what, len(blocked), b.Name(), b.Message)
+	return fmt.Errorf("cannot %s: %s cannot be placed; for %s, %s", what, wording.Count(len(blocked), "replica"), b.Name(), b.Message)
 }
 
 // CheckManual returns why an explicit reassignment is impossible, or nil.

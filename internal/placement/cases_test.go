@@ -50,7 +50,7 @@ func TestDeadBrokerIsDecommissionedWithoutSizes(t *testing.T) {
 	w.create(auto("t", 12, 3), 2, gib)
 	w.stop(4)
 	w.set(placement.DrainKey(4), placement.DecommissionValue)
-	w.contains(w.status().Plan.Notes, "planned by replica count")
+	w.contains(w.status().Plan.Notes, "uses the replica count")
 	w.settle()
 	w.equal("registered", w.img.Brokers[4] != nil, false)
 	w.equal("intent", len(w.status().Intent), 0)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
+	"tidemark/internal/wording"
 )
 
 const (
@@ -271,7 +272,8 @@ func (e *Executor) newObstacles(plan *Plan) []string {
 			continue
 		}
 		if kinds = append(kinds, string(b.Code)); !slices.Contains(e.reported, string(b.Code)) {
-			lines = append(lines, fmt.Sprintf("%d move(s) blocked by %s, such as %s: %s", counts[b.Code], b.Code, b.Name(), b.Message))
+			lines = append(lines, fmt.Sprintf("%s blocked by %s, such as %s: %s", wording.Count(counts[b.Code], "move"),
+				b.Code, b.Name(), b.Message))
 		}
 	}
 	e.reported = kinds

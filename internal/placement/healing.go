@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
+	"tidemark/internal/wording"
 )
 
 const (
@@ -61,7 +62,7 @@ func (e *Executor) scope(l *layout, now time.Time) (sc scope, waiting []string) 
 		sc.goals = append(sc.goals, GoalDisks)
 	}
 	if ids := l.withoutRack(); slices.Contains(in.Healing, GoalRacks) && len(ids) > 0 {
-		waiting = append(waiting, "self-healing does not repair racks: broker.rack is not set on broker(s) "+joinList(ids))
+		waiting = append(waiting, "self-healing does not repair racks: broker.rack is not set on "+wording.Named("broker", ids))
 	} else if slices.Contains(in.Healing, GoalRacks) && e.settled(in, now) {
 		sc.goals = append(sc.goals, GoalRacks)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/wording"
 )
 
 // CheckMinRacks returns why min.insync.racks forbids reassigning a partition from one replica set to another, or nil.
@@ -19,8 +20,9 @@ func CheckMinRacks(img *metadata.Image, topic model.TopicID, from, to []model.Br
 	if have >= need || have >= had && had < model.EffectiveMinRacks(minRacks, len(from)) {
 		return nil
 	}
-	return obstacle(TooFewRacks, "the replicas on broker(s) %s would span %d rack(s), fewer than %s=%d; "+
-		"use brokers in more racks, or lower %[3]s first", joinList(to), have, metadata.MinRacksConfig, minRacks)
+	return obstacle(TooFewRacks, "the replicas on %s would span %s, fewer than %s=%d; "+
+		"use brokers in more racks, or lower %[3]s first", wording.Named("broker", to), wording.Count(have, "rack"),
+		metadata.MinRacksConfig, minRacks)
 }
 
 // checkInSyncRacks rejects a copy that would replace the last in-sync replica of a rack that the ISR needs.
@@ -31,8 +33,8 @@ func (c *Cluster) checkInSyncRacks(p *metadata.Partition, m Move) *Obstacle {
 	}
 	isr := append(slices.Clip(minus(p.ISR, minus(p.Replicas, m.To))), m.Target)
 	if have := c.Image.RackSpan(isr); have < min(need, c.Image.RackSpan(p.ISR)) {
-		return obstacle(OutOfSync, "the ISR would span only %d of %d racks; the replica(s) on broker(s) %s must rejoin it first",
-			have, need, joinList(minus(m.To, isr)))
+		return obstacle(OutOfSync, "the ISR would span only %d of %d racks; the replicas on %s must rejoin it first",
+			have, need, wording.Named("broker", minus(m.To, isr)))
 	}
 	return nil
 }

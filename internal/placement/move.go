@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
+	"tidemark/internal/wording"
 )
 
 // Kind is what a move does.
@@ -80,8 +81,8 @@ func (c *Cluster) Check(m Move) *Obstacle {
 func checkUntouched(p *metadata.Partition, foreign bool) *Obstacle {
 	switch {
 	case p.Leader == model.NoBroker:
-		return obstacle(NoLeader, "the partition has no leader to copy from; restore a replica on broker(s) %s, "+
-			"or run tidemark partitions recreate if all are destroyed", joinList(minus(p.Replicas, p.Adding)))
+		return obstacle(NoLeader, "the partition has no leader to copy from; restore a replica on %s, "+
+			"or run tidemark partitions recreate if all are destroyed", wording.Named("broker", minus(p.Replicas, p.Adding)))
 	case foreign:
 		return obstacle(OtherReassignment, "another tool is reassigning the partition; wait for that reassignment or cancel it")
 	}
@@ -143,11 +144,11 @@ func (c *Cluster) checkShrink(p *metadata.Partition, m Move) *Obstacle {
 		return slices.Contains(p.ISR, id) && c.Image.IsActive(id)
 	})
 	if len(lagging) > 0 {
-		return obstacle(OutOfSync, "the remaining replica(s) on broker(s) %s must rejoin the ISR first", joinList(lagging))
+		return obstacle(OutOfSync, "the remaining replicas on %s must rejoin the ISR first", wording.Named("broker", lagging))
 	}
 	// Maintenance was admitted on the assumption that the other replicas stay.
 	if serving := slices.DeleteFunc(slices.Clone(m.To), c.Intent.inMaintenance); !c.Image.Meets(c.minimum(m.Topic, m.To), serving) {
-		return obstacle(TargetUnavailable, "the maintenance of broker(s) %s must end first", joinList(minus(m.To, serving)))
+		return obstacle(TargetUnavailable, "the maintenance of %s must end first", wording.Named("broker", minus(m.To, serving)))
 	}
 	return nil
 }

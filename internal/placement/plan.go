@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/model"
+	"tidemark/internal/wording"
 )
 
 // Ref names a partition.
@@ -156,10 +157,10 @@ func (pl *planner) holdGoals() {
 		pl.goals, pl.fill = rest, fill
 	}
 	if pl.foreign > 0 {
-		hold(byPriority, "balancing waits for %d reassignment(s) started by another tool", pl.foreign)
+		hold(byPriority, "balancing waits for %s started by another tool", wording.Count(pl.foreign, "reassignment"))
 	}
 	if ids := pl.withoutRack(); len(ids) > 0 {
-		hold([]Goal{GoalRacks}, "rack repair waits until broker.rack is set on broker(s) %s", joinList(ids))
+		hold([]Goal{GoalRacks}, "rack repair waits until broker.rack is set on %s", wording.Named("broker", ids))
 	}
 	// Balancing around a broker that will return would have to be undone afterwards.
 	for _, b := range pl.brokers {
@@ -203,7 +204,7 @@ func (pl *planner) collect() {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	if pl.unsized > 0 && (plan.Copies > 0 || pl.wants(GoalBytes)) {
-		pl.note("the size of %d partition(s) is unknown; they are planned by replica count", pl.unsized)
+		pl.note("the size of %s is unknown; the plan uses the replica count instead", wording.Count(pl.unsized, "partition"))
 	}
 	var unknown []model.BrokerID
 	for _, b := range pl.members {
@@ -212,11 +213,11 @@ func (pl *planner) collect() {
 		}
 	}
 	if len(unknown) > 0 && plan.Copies > 0 {
-		pl.note("the free space of broker(s) %s is unknown and is not checked", joinList(unknown))
+		pl.note("the free space of %s is unknown and is not checked", wording.Named("broker", unknown))
 	}
 	if stalls > 0 {
-		pl.note("%d partition(s) have fewer replicas than min.insync.replicas or min.insync.racks, "+
-			"and reject acks=all writes while they are copied", stalls)
+		pl.note("%s with fewer replicas than min.insync.replicas or min.insync.racks "+
+			"will reject acks=all writes during the copy", wording.Count(stalls, "partition"))
 	}
 }
 

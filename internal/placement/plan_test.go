@@ -253,7 +253,7 @@ func TestAdmit(t *testing.T) {
 		{"abca", "", factor, "5", "needs 5 brokers, but only 4"},
 		{"abca", "", factor, "1", "below min.insync.replicas=2"},
 		{"abca", "", ReplicationFactorKey(model.TopicID{2}), "2", "does not exist"},
-		{"abc-", "", RebalanceKey, "all", "broker.rack is not set on broker(s) 4"},
+		{"abc-", "", RebalanceKey, "all", "broker.rack is not set on broker 4"},
 		{"abc-", "", RebalanceKey, "replicas", ""},
 		{"abc", "", LeaderRacksKey, "a,x", `no broker is in rack "x"`},
 		{"---", "", LeaderRacksKey, "a", "no broker has a rack"},

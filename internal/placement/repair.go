@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/model"
+	"tidemark/internal/wording"
 )
 
 // diskMargin keeps balancing this many percentage points below the disk limit, so that it
@@ -92,7 +93,8 @@ func (pl *planner) relieveDisks() {
 		}
 	}
 	if len(still) > 0 {
-		pl.note("a disk of broker(s) %s stays above %d%%: no more of its replicas can move to another broker", joinList(still), limit)
+		pl.note("a disk of %s stays above %d%%: no more of its replicas can move to another broker",
+			wording.Named("broker", still), limit)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 	"tidemark/internal/recovery"
+	"tidemark/internal/wording"
 )
 
 // DropsLastComplete reports whether a reassignment would keep only replicas with a gap, and remove one without.
@@ -19,8 +20,8 @@ func DropsLastComplete(img *metadata.Image, g recovery.ListedGaps, p model.Topic
 // checkCompleteReplica keeps a lower replication factor from deleting the last copy of the oldest records.
 func (c *Cluster) checkCompleteReplica(m Move) *Obstacle {
 	if DropsLastComplete(c.Image, c.StartGaps, m.ID(), m.From, m.To) {
-		return obstacle(OutOfSync, "the remaining replica(s) on broker(s) %s lack committed records; reassign them first",
-			joinList(m.To))
+		return obstacle(OutOfSync, "the remaining replicas on %s lack committed records; reassign them first",
+			wording.Named("broker", m.To))
 	}
 	return nil
 }
@@ -38,8 +39,9 @@ func (l *layout) keptLeaderNotes() (notes []string) {
 		}
 	}
 	for _, id := range sortedBrokers(kept) {
-		notes = append(notes, fmt.Sprintf("broker %d keeps leading %d partition(s), such as %s, until another replica is complete: "+
-			"the in-sync followers lack committed records; see tidemark durability", id, len(kept[id]), kept[id][0].ref().Name()))
+		notes = append(notes, fmt.Sprintf("broker %d keeps leading %s, such as %s, until another replica is complete: "+
+			"the in-sync followers lack committed records; see tidemark durability", id, wording.Count(len(kept[id]), "partition"),
+			kept[id][0].ref().Name()))
 	}
 	return notes
 }

@@ -21,7 +21,7 @@ func withIncompleteReplica(t *testing.T) *world {
 func TestDrainExplainsWhyTheCompleteReplicaLeads(t *testing.T) {
 	w := withIncompleteReplica(t)
 	w.set(placement.DrainKey(2), placement.DrainValue)
-	w.contains(w.status().Plan.Notes, "broker 2 keeps leading 1 partition(s), such as t-0")
+	w.contains(w.status().Plan.Notes, "broker 2 keeps leading 1 partition, such as t-0")
 	w.settle()
 	w.equal("leaders of the new replica", w.broker(3).Leaders, 1)
 	w.equal("notes", len(w.status().Plan.Notes), 0)

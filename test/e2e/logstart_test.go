@@ -200,7 +200,7 @@ func TestSegmentsRemovedAfterACrash(t *testing.T) {
 		cluster.Run(t, "", append([]string{"brokers", "maintenance"}, append(args, "--bootstrap-server", healthy.Addr())...)...)
 	}
 	maintenance("enable", "1", "--accept-unavoidable", "--wait", "--timeout", "2m")
-	wantPrinted(t, healthy, "reassign status", "keeps leading 1 partition(s), such as recorded-0")
+	wantPrinted(t, healthy, "reassign status", "keeps leading 1 partition, such as recorded-0")
 	maintenance("disable", "1")
 	setRate("1000000000")
 	awaitDurability(t, victim, "recorded", completeFrom(0, 0))

@@ -34,7 +34,7 @@ func prints(t *testing.T, bootstrap, command, text string) {
 func TestMinRacksIsATopicConfig(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Nodes: 3})
 	all := c.Bootstrap()
-	prints(t, all, "topics create orders --partitions 1 --replication-factor 3 --config min.insync.racks=4", "in only 3 rack(s)")
+	prints(t, all, "topics create orders --partitions 1 --replication-factor 3 --config min.insync.racks=4", "in only 3 racks")
 	prints(t, all, "topics create orders --partitions 1 --replication-factor 3 --config min.insync.racks=3", "Created")
 	prints(t, all, "topics describe orders", "min.insync.racks=3")
 	prints(t, all, "can-stop 2", "orders-0 would fall below min.insync.racks")

@@ -22,6 +22,7 @@ import (
 	"tidemark/internal/legible"
 	"tidemark/internal/peer"
 	"tidemark/internal/status"
+	"tidemark/internal/units"
 )
 
 type eventFlags struct {
@@ -72,7 +73,7 @@ const lateEvents = 10 * time.Second
 
 // normalizeSince converts --since for the admin API. A duration stays relative, so that it is measured on the node's clock.
 func normalizeSince(env command.Env, since *string) error {
-	if d, err := flags.ParseDuration(*since); err == nil {
+	if d, err := units.ParseDuration(*since); err == nil {
 		*since = d.String()
 	} else if t, err := flags.ParseTime(*since, time.Now()); err == nil {
 		flags.ShowTime(env.Err, "--since", t)

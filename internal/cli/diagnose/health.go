@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/legible"
+	"tidemark/internal/units"
 )
 
 // Health is the output of health -o json.
@@ -49,7 +50,7 @@ type seconds int64
 func (s *seconds) Set(text string) error {
 	n, err := strconv.ParseInt(text, 0, 64)
 	if err != nil {
-		d, err := flags.ParseDuration(text)
+		d, err := units.ParseDuration(text)
 		if err != nil || d < 0 {
 			return errors.New("expected a duration such as 30s")
 		}

@@ -2,20 +2,21 @@ package flags
 
 import (
 	"fmt"
-	"math/big"
 	"os"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"tidemark/internal/units"
 )
 
-// Duration is a flag value parsed by ParseDuration.
+// Duration is a flag value parsed by units.ParseDuration.
 type Duration time.Duration
 
 // Set implements pflag.Value.
 func (d *Duration) Set(s string) error {
-	v, err := ParseDuration(s)
+	v, err := units.ParseDuration(s)
 	*d = Duration(v)
 	return err
 }
@@ -31,24 +32,6 @@ func (d *Duration) String() string {
 // Type implements pflag.Value.
 func (d *Duration) Type() string { return "duration" }
 
-// ParseDuration parses a non-negative Go duration, which may start with days: 90s, 7d, 1d12h.
-func ParseDuration(s string) (time.Duration, error) {
-	days, rest, ok := strings.Cut(s, "d")
-	switch {
-	case !ok:
-		days, rest = "0", s
-	case rest == "":
-		rest = "0"
-	}
-	n, daysErr := strconv.ParseUint(days, 10, 16)
-	d, err := time.ParseDuration(rest)
-	total := time.Duration(n)*24*time.Hour + d
-	if daysErr != nil || err != nil || d < 0 || total < 0 {
-		return 0, fmt.Errorf("%q is not a duration such as 30s, 10m, 2h or 7d", s)
-	}
-	return total, nil
-}
-
 var timeLayouts = []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly,
 	"2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05 Z0700", "2006-01-02T15:04Z0700"}
 
@@ -63,7 +46,7 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 			return time.UnixMilli(ms), nil
 		}
 	}
-	if d, err := ParseDuration(strings.TrimPrefix(s, "-")); err == nil && !strings.HasSuffix(s, "0") {
+	if d, err := units.ParseDuration(strings.TrimPrefix(s, "-")); err == nil && !strings.HasSuffix(s, "0") {
 		return now.Add(-d), nil
 	}
 	for _, layout := range timeLayouts {
@@ -95,21 +78,6 @@ func WrongTimeUnit(n int64) (unit string, ms int64) {
 	return "", n
 }
 
-var sizeUnits = map[string]int64{"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
-	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40}
-
-// ParseSize parses a number of bytes with an optional unit: 512, 50MB, 1.5GiB.
-func ParseSize(s string) (int64, error) {
-	unit := strings.TrimLeft(s, "0123456789.")
-	n, valid := new(big.Rat).SetString(strings.TrimSuffix(s, unit)) // a float64 would round beyond 53 bits
-	if factor := sizeUnits[strings.ToLower(strings.TrimSpace(unit))]; valid && (factor > 1 || factor == 1 && n.IsInt()) {
-		if size, err := strconv.ParseInt(n.Mul(n, big.NewRat(factor, 1)).FloatString(0), 10, 64); err == nil {
-			return size, nil
-		}
-	}
-	return 0, fmt.Errorf("%q is not a size such as 512, 50MB or 1GiB", s)
-}
-
 var bitRate = regexp.MustCompile(`[kKMGT]i?b/s$`)
 
 // IsBitRate reports whether a rate has a unit of bits, such as 100Mb/s.
@@ -120,5 +88,5 @@ func ParseRate(s string) (int64, error) {
 	if IsBitRate(s) {
 		return 0, fmt.Errorf("%q means bits per second, but the rate is in bytes; divide by 8, and write it as in 50MB/s", s)
 	}
-	return ParseSize(strings.TrimSuffix(s, "/s"))
+	return units.ParseSize(strings.TrimSuffix(s, "/s"))
 }

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/cli/command"
 	"tidemark/internal/ops"
+	"tidemark/internal/units"
 )
 
 // Strings is a string flag that may be repeated. Unlike pflag's StringArray it reports
@@ -72,22 +73,13 @@ func ParseSelections(values []string) (out []ops.Selection, err error) {
 	return out, nil
 }
 
-// ParseConfig parses key=value. A config in milliseconds also takes a duration such as 7d,
-// and one in bytes a size such as 10GB. Other values are left for the broker to validate.
+// ParseConfig parses key=value, and converts a value with a unit.
 func ParseConfig(pair string) (key, value string, err error) {
 	key, value, ok := strings.Cut(pair, "=")
 	if key = strings.TrimSpace(key); !ok || key == "" {
 		return "", "", command.Usagef("%q: expected key=value", pair)
 	}
-	if _, err := strconv.ParseFloat(value, 64); err == nil {
-		return key, value, nil
-	}
-	if d, err := ParseDuration(value); err == nil && strings.HasSuffix(key, ".ms") && d%time.Millisecond == 0 {
-		value = strconv.FormatInt(d.Milliseconds(), 10)
-	} else if n, err := ParseSize(value); err == nil && (strings.Contains(key, ".bytes") || strings.HasSuffix(key, ".throttled.rate")) {
-		value = strconv.FormatInt(n, 10)
-	}
-	return key, value, nil
+	return key, units.ConfigValue(key, value), nil
 }
 
 // ParseConfigChanges combines key=value pairs to set with keys to unset, which map to nil.

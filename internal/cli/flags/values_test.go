@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/ops"
+	"tidemark/internal/units"
 )
 
 var now = time.Date(2026, 11, 22, 12, 0, 0, 0, time.FixedZone("", 3600))
@@ -48,8 +49,8 @@ func FuzzValues(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		d, _ := ParseDuration(s)
-		n, _ := ParseSize(s)
+		d, _ := units.ParseDuration(s)
+		n, _ := units.ParseSize(s)
 		p, _ := ParsePosition(s, now)
 		if d < 0 || n < 0 || p == ops.Latest && strings.ToLower(s) != "latest" {
 			t.Errorf("%q: duration %v, size %d, position %v", s, d, n, p)

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/ops"
+	"tidemark/internal/units"
 )
 
 // selectors are the flags with which groups delete finds its groups.
@@ -48,7 +49,7 @@ func (s *selectors) filter() (f ops.GroupFilter, err error) {
 		}
 	}
 	if s.idleFor != "" {
-		idle, err := flags.ParseDuration(s.idleFor)
+		idle, err := units.ParseDuration(s.idleFor)
 		if err != nil {
 			return f, command.Usagef("--idle-for: %v", err)
 		}

@@ -24,6 +24,7 @@ import (
 	"tidemark/internal/mirror"
 	"tidemark/internal/mirror/metasync"
 	"tidemark/internal/ops"
+	"tidemark/internal/units"
 )
 
 // settingFlags are the flags of create and alter.
@@ -130,7 +131,7 @@ func (f *settingFlags) applyLimits(s *mirror.Settings) error {
 		}
 	}
 	if f.set.Changed("keep-deleted-bytes") {
-		n, err := flags.ParseSize(f.keepBytes)
+		n, err := units.ParseSize(f.keepBytes)
 		if err != nil || n < 1 {
 			return command.Usagef("--keep-deleted-bytes %q: expected a size above 0, such as 50GiB", f.keepBytes)
 		}

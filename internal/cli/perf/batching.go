@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
+	"tidemark/internal/units"
 )
 
 const (
@@ -63,7 +64,7 @@ func (b *batching) parse(c *cobra.Command, properties map[string]string, warning
 		b.bytes = property("batch.size", math.MaxInt32, -1)
 		return nil
 	}
-	b.bytes, err = flags.ParseSize(b.sizeFlag)
+	b.bytes, err = units.ParseSize(b.sizeFlag)
 	if err != nil {
 		return command.Usagef("--batch-size: %w", err)
 	}

@@ -15,10 +15,10 @@ import (
 	"tidemark/internal/cli/change"
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
-	"tidemark/internal/cli/flags"
 	"tidemark/internal/cli/output"
 	"tidemark/internal/ops"
 	"tidemark/internal/ops/loadtest"
+	"tidemark/internal/units"
 )
 
 const defaultRecords = 100_000
@@ -55,7 +55,7 @@ or after 30 seconds without progress.`,
 	c.Flags().StringVar(&f.size, "record-size", "1kB", "size of each value, such as 100 or 10kB")
 	c.Flags().Int64Var(&f.rate, "rate", 0, "records per second (default: unlimited)")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		size, err := flags.ParseSize(f.size)
+		size, err := units.ParseSize(f.size)
 		switch {
 		case err != nil:
 			return command.Usagef("--record-size: %w", err)
