@@ -80,7 +80,9 @@ func (r *Recorder) sample(b *BrokerParts, img *metadata.Image, now time.Time) {
 	r.produce = total
 	r.summarize(img)
 	r.cluster.At = own.At
-	r.cluster.Shrinks, r.cluster.Expands = r.c.isrCounts.TakeRecent()
+	if r.cluster.Stale = r.c.parts.Load().controllerState(img).Leader == model.NoBroker; !r.cluster.Stale {
+		r.cluster.Shrinks, r.cluster.Expands = r.c.isrCounts.TakeRecent()
+	}
 	r.recordActivity(b, img, replicas, &own, began)
 	r.samples.Add(r.c.o.Node, own, r.cluster)
 	r.c.traffic.Add(replicas)

@@ -71,7 +71,7 @@ func combine(cluster []ClusterSample, samples map[model.BrokerID][]Sample, ids [
 	}
 	index := func(at int64) (int, bool) { return int((at - first) / step), at >= first && at <= last.Unix() }
 	for _, s := range cluster {
-		if i, ok := index(s.At); ok {
+		if i, ok := index(s.At); ok && !s.Stale {
 			h.addCluster(i, s)
 		}
 	}

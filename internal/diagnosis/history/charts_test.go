@@ -26,6 +26,12 @@ func TestHistoryKeepsGapsUnknown(t *testing.T) {
 	wantJSON(t, "lag", h.Lag, `{"1":[null,0,0],"2":[null,7,null]}`)
 }
 
+func TestChartsOmitStaleMetadata(t *testing.T) {
+	h := combine([]ClusterSample{{At: 90}, {At: 95, Stale: true}, {At: 100, Offline: 2}}, nil, nil, time.Unix(100, 0), 3*Step)
+	wantJSON(t, "offline", h.Offline, "[0,null,2]")
+	wantJSON(t, "shrinks", h.Shrinks, "[0,null,0]")
+}
+
 func TestChartsMarkLowerBounds(t *testing.T) {
 	sample := func(at int64, r Replica) Sample {
 		return NewSample([]Replica{r}, new(latency.Snapshot), time.Unix(at, 0))

@@ -52,6 +52,8 @@ type ClusterSample struct {
 	UnderReplicated, UnderMinISR, Offline int
 	Leaders                               map[model.BrokerID]int
 	Shrinks, Expands                      int
+	// Stale means that the node had no active controller, so that the cluster may have changed without it.
+	Stale bool
 }
 
 // Replica is what happened to one of a broker's replicas during a Step.
