@@ -411,6 +411,15 @@ components:
         type:
           type: string
       type: object
+    console.DeleteRecords:
+      properties:
+        before:
+          type: integer
+        partition:
+          type: integer
+        topic:
+          type: string
+      type: object
     console.DevCommand:
       properties:
         all:
@@ -805,6 +814,12 @@ components:
       type: object
     console.Produce:
       properties:
+        headerList:
+          items:
+            $ref: '#/components/schemas/console.TextHeader'
+          type:
+            - array
+            - "null"
         headers:
           additionalProperties:
             type: string
@@ -867,6 +882,8 @@ components:
       type: object
     console.Record:
       properties:
+        headerCount:
+          type: integer
         headers:
           items:
             $ref: '#/components/schemas/console.Header'
@@ -915,6 +932,8 @@ components:
           type:
             - object
             - "null"
+        omitted:
+          type: string
         records:
           items:
             $ref: '#/components/schemas/console.Record'
@@ -1032,6 +1051,13 @@ components:
           type:
             - array
             - "null"
+      type: object
+    console.TextHeader:
+      properties:
+        key:
+          type: string
+        value:
+          type: string
       type: object
     console.Topic:
       properties:
@@ -6838,6 +6864,33 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Preview deleting a group
+      tags:
+        - console
+  /v1/console/preview/delete-records:
+    post:
+      description: Requires the cookie from sign-in if the console's listener has authentication, and tidemark.console.actions.enable.
+      parameters:
+        - in: header
+          name: X-Tidemark-Console
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/console.DeleteRecords'
+        description: The request
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/console.Preview'
+          description: Success
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Preview deleting a partition's records before an offset
       tags:
         - console
   /v1/console/preview/delete-topic:

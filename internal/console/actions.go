@@ -22,6 +22,7 @@ func actionRoutes() []route {
 		action("add-partitions", "adding partitions", (*call).addPartitions),
 		action("replication-factor", "changing a topic's replication factor", (*call).replicationFactor),
 		action("delete-topic", "deleting a topic", (*call).deleteTopic),
+		action("delete-records", "deleting a partition's records before an offset", (*call).deleteRecords),
 		action("produce", "producing a record", (*call).produce),
 		action("copy-records", "copying records to another topic", (*call).copyRecords),
 		action("reset-offsets", "resetting a group's offsets", (*call).resetOffsets),
@@ -62,6 +63,22 @@ type plan struct {
 	apply   func(context.Context) (done string, err error)
 	applyIn func(*call) (done string, err error) // instead of apply, if it needs the call's memory or session
 	created time.Time
+
+	// basis describes the state that the user's decision rests on. If it is set, apply plans again with replan,
+	// and changes nothing unless the basis is the same.
+	basis  string
+	replan func(*call) (*plan, error)
+}
+
+func (p *plan) checkBasis(c *call) error {
+	if p.basis == "" {
+		return nil
+	}
+	now, err := p.replan(c)
+	if err == nil && now.basis != p.basis {
+		return failf(http.StatusPreconditionFailed, "nothing was applied, because the cluster has changed since the preview")
+	}
+	return err
 }
 
 func (p *plan) addRow(cells ...any) {
@@ -116,6 +133,12 @@ func action[Q any](name, what string, build func(*call, Q, *plan) error) route {
 			return Preview{}, err
 		}
 		p.ID = rand.Text()
+		if p.basis != "" {
+			p.replan = func(c *call) (*plan, error) {
+				now := &plan{}
+				return now, build(c, q, now)
+			}
+		}
 		c.user.plans.add(p)
 		return p.Preview, nil
 	})
@@ -163,6 +186,9 @@ func (c *call) apply(q struct {
 		return out, failf(http.StatusConflict, "the preview has expired or was already applied; preview the action again")
 	}
 	if err = c.require(p.needs...); err == nil {
+		err = p.checkBasis(c)
+	}
+	if err == nil {
 		// Closing the tab must not interrupt a change halfway.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), callTimeout)
 		defer cancel()
@@ -176,11 +202,4 @@ func (c *call) apply(q struct {
 	c.recordAction(p.name, "", p.needs, err)
 	c.o.Recorder.InvalidateUsage()
 	return out, err
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

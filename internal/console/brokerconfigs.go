@@ -54,6 +54,7 @@ func (c *call) alterBrokerConfigs(q AlterBrokerConfigs, p *plan) error {
 		return failf(http.StatusBadRequest, "specify a config to change")
 	}
 	r, flags := q.resource()
+	convertUnits(q.Configs)
 	configs, err := c.user.admin.PlanConfigs(c.ctx, r, q.Configs)
 	if err != nil {
 		return err

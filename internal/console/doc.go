@@ -9,7 +9,7 @@
 //  2. Every handler authorizes the principal with the browser's address first. For data from package
 //     status that is the only check; for Kafka requests the broker repeats it with this node's address.
 //  3. Records and actions are rejected unless their setting enables them.
-//  4. An action applies exactly the plan that was previewed, at most once.
+//  4. An action applies exactly the plan that was previewed, at most once, and only while its basis is unchanged.
 //  5. Sessions, plans, request bodies, searches and responses are bounded.
 //  6. Decoding reserves its memory, and only the node's settings name the schema registry. Other schemas
 //     come as text in the request.
@@ -17,7 +17,8 @@
 // Limits that the manual leaves out:
 //   - A node runs four searches at a time. After about 20 s, the browser offers to continue a search.
 //   - A batch can have up to 64 MiB after decompression.
-//   - The charts of under-replicated partitions, ISR changes and leaders begin at the serving node's startup.
+//   - The charts of under-replicated partitions, ISR changes and leaders begin at the serving node's startup, and have
+//     a gap while that node has no active controller.
 //   - The partition view lacks the groups of a coordinator that is offline, is loading, or runs Apache Kafka or 0.6, and
 //     those beyond 1,000 for the partition. It has no countdown for a follower that is joining the ISR, without an active
 //     controller, or if the leader runs Apache Kafka or 0.6.

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/acl"
 	"tidemark/internal/ops"
 	"tidemark/internal/wire"
+	"tidemark/internal/wording"
 )
 
 // ResetOffsets moves a group to a position, or shifts its offsets.
@@ -49,7 +50,7 @@ func (c *call) resetOffsets(q ResetOffsets, p *plan) error {
 	if err != nil {
 		return err
 	}
-	what := "Reset " + count(len(reset.Offsets), "offset") + " of group " + q.Group + "."
+	what := "Reset " + wording.Count(len(reset.Offsets), "offset") + " of group " + q.Group + "."
 	p.Summary, p.Warnings, p.Columns = what, reset.Warnings, []string{"Partition", "Current offset", "New offset", "New lag"}
 	for i, o := range reset.Offsets {
 		if i == 0 || o.Topic != reset.Offsets[i-1].Topic {
@@ -58,6 +59,7 @@ func (c *call) resetOffsets(q ResetOffsets, p *plan) error {
 			}
 		}
 		p.addRow(fmt.Sprintf("%s-%d", o.Topic, o.Partition), orUnknown(o.Old), o.New, o.Lag)
+		p.basis += fmt.Sprintln(o.Topic, o.Partition, orUnknown(o.Old))
 		p.Destructive = p.Destructive || o.Old != nil && o.New > *o.Old
 	}
 	if p.Destructive {
@@ -97,6 +99,7 @@ func (c *call) deleteGroup(q struct {
 			p.addRow(fmt.Sprintf("%s-%d", o.Topic, o.Partition), orUnknown(known(o.Offset)))
 		}
 	}
+	p.basis = fmt.Sprint(p.Summary, p.Rows, p.MoreRows)
 	p.Command = c.commandLine("groups delete", q.Group)
 	p.onApply("Deleted group "+q.Group+".", func(ctx context.Context) error { return admin.DeleteGroup(ctx, deletion) })
 	return err

@@ -76,6 +76,7 @@ func (c *call) group(q struct {
 	if err != nil {
 		return Group{}, err
 	}
+	reader.AddUncommitted(c.ctx, &lag)
 	out := Group{GroupLag: lag, History: []history.LagPoint{}}
 	n := len(out.Partitions)
 	out.Partitions = slices.DeleteFunc(out.Partitions, func(p ops.PartitionLag) bool { return !c.may(describeTopic(p.Topic)) })

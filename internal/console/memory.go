@@ -85,13 +85,17 @@ func (c *call) largestBatch() int64 {
 
 // batchLimit is the size of the batches that a topic accepts, within the client library's range.
 func (c *call) batchLimit(topic string) int32 {
-	// The leader can be any broker, so this node's own dynamic value does not count.
-	file := configdef.Static{"message.max.bytes": strconv.FormatInt(c.o.BatchBytes, 10)}
-	n := configdef.View{Image: c.img, Node: model.NoBroker, Static: file}.Int(topic, configdef.MaxMessageBytes)
+	n := c.leaderConfigs().Int(topic, configdef.MaxMessageBytes)
 	if n == 0 { // no limit; a segment of any size holds this much
 		n = 1 << 20
 	}
 	return int32(min(max(n, 512), batchMax))
+}
+
+// leaderConfigs resolves topic configs. The leader can be any broker, so this node's own dynamic values do not count.
+func (c *call) leaderConfigs() configdef.View {
+	file := configdef.Static{"message.max.bytes": strconv.FormatInt(c.o.BatchBytes, 10)}
+	return configdef.View{Image: c.img, Node: model.NoBroker, Static: file}
 }
 
 // releaseDecoding ends the use of decompressed records, which must not outlast the handler: Kafka requests

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/ops"
 	"tidemark/internal/placement"
 	"tidemark/internal/wire"
+	"tidemark/internal/wording"
 )
 
 var (
@@ -107,12 +108,12 @@ func (c *call) place(p *plan, what string, intent ops.Intent) error {
 	if op.ClientDriven {
 		return fmt.Errorf("%w; run this command, which makes the moves itself: %s", ops.ErrNotEnforced, p.Command)
 	}
-	p.Summary = fmt.Sprintf("Start %s: %s, %s to copy.", what, count(op.TotalChanges, "change"), size(op.Plan.Bytes))
+	p.Summary = fmt.Sprintf("Start %s: %s, %s to copy.", what, wording.Count(op.TotalChanges, "change"), size(op.Plan.Bytes))
 	p.Warnings = append(op.Plan.Waiting, op.Plan.Notes...)
 	if len(op.Plan.Blocked) > 0 {
 		first := op.Plan.Blocked[0]
-		p.Warnings = append(p.Warnings, fmt.Sprintf("%s cannot move now, such as %s: %s", count(op.TotalBlocked, "replica"), first.Name(),
-			first.Message))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%s cannot move now, such as %s: %s", wording.Count(op.TotalBlocked, "replica"),
+			first.Name(), first.Message))
 	}
 	p.addChanges(op.Plan.Changes)
 	op.Status = placement.Status{} // Start needs only the intent
@@ -144,11 +145,8 @@ func (c *call) withdraw(p *plan, done string, keys ...string) error {
 
 func (p *plan) addChanges(changes []placement.Change) {
 	p.Columns = []string{"Partition", "Replicas", "New replicas", "To copy"}
-	list := func(ids []model.BrokerID) string {
-		return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
-	}
 	for _, c := range changes {
-		p.addRow(c.Name(), list(c.From), list(c.To), size(c.Bytes))
+		p.addRow(c.Name(), wording.List(c.From), wording.List(c.To), size(c.Bytes))
 	}
 }
 
@@ -199,7 +197,7 @@ func (c *call) cancelReassignments(q struct {
 	if err != nil {
 		return err
 	}
-	what := count(len(r.Changes)+len(r.DirMoves), "reassignment") + "."
+	what := wording.Count(len(r.Changes)+len(r.DirMoves), "reassignment") + "."
 	p.Summary, p.Command = "Revert "+what, c.commandLine("reassign cancel", "", flags...)
 	return c.move(p, r, "Cancelled "+what, "no manual reassignment is running")
 }
@@ -211,6 +209,9 @@ func (c *call) move(p *plan, r *ops.Reassignment, done, ifEmpty string) error {
 	admin := c.user.admin
 	p.Warnings = r.Warnings
 	p.addChanges(r.Changes)
+	for _, change := range r.Changes {
+		p.basis += fmt.Sprintln(change.Name(), change.From, change.To)
+	}
 	p.onApply(done, func(ctx context.Context) error { return admin.Reassign(ctx, r) })
 	return nil
 }

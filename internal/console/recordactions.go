@@ -16,10 +16,13 @@ import (
 
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
+	"tidemark/internal/configdef"
 	"tidemark/internal/legible"
 	"tidemark/internal/ops"
 	"tidemark/internal/ops/browse"
+	"tidemark/internal/record"
 	"tidemark/internal/wire"
+	"tidemark/internal/wording"
 )
 
 // producer returns an idempotent producer for one action, which the caller has to close. An action that
@@ -45,7 +48,47 @@ type Produce struct {
 	Key       *string           `json:"key,omitempty"`
 	Value     *string           `json:"value"` // null is a tombstone
 	Headers   map[string]string `json:"headers,omitempty"`
+	// HeaderList keeps the order and repeated names, and overrides Headers.
+	HeaderList []TextHeader `json:"headerList,omitempty"`
 	Formats
+}
+
+// TextHeader is a header to produce.
+type TextHeader struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+}
+
+func (q Produce) headers() (out []kgo.RecordHeader) {
+	list := q.HeaderList
+	if len(list) == 0 {
+		for _, name := range slices.Sorted(maps.Keys(q.Headers)) {
+			list = append(list, TextHeader{name, q.Headers[name]})
+		}
+	}
+	for _, h := range list {
+		out = append(out, kgo.RecordHeader{Key: h.Key, Value: []byte(h.Value)})
+	}
+	return out
+}
+
+// checkRecord returns the reason for which the leader would reject a record, before compression.
+func (c *call) checkRecord(r *kgo.Record) error {
+	configs := c.leaderConfigs()
+	if r.Key == nil && configs.Compacts(r.Topic) {
+		return failf(http.StatusBadRequest, "topic %s is compacted, so a record requires a key", r.Topic)
+	}
+	var headers []record.Header
+	for _, h := range r.Headers {
+		headers = append(headers, record.Header{Key: h.Key, Value: h.Value})
+	}
+	var batch record.Builder
+	batch.Add(0, r.Key, r.Value, headers...)
+	if size, limit := int64(len(batch.Build())), configs.Int(r.Topic, configdef.MaxMessageBytes); limit > 0 && size > limit {
+		return failf(http.StatusBadRequest, "the record takes %d bytes, which exceeds max.message.bytes=%d of topic %s; "+
+			"shorten the record, or raise that config", size, limit, r.Topic)
+	}
+	return nil
 }
 
 func (c *call) produce(q Produce, p *plan) error {
@@ -56,12 +99,12 @@ func (c *call) produce(q Produce, p *plan) error {
 	if err != nil {
 		return err
 	}
-	r := &kgo.Record{Topic: q.Topic, Key: bytesOf(q.Key), Value: bytesOf(q.Value)}
-	for _, name := range slices.Sorted(maps.Keys(q.Headers)) {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(q.Headers[name])})
-	}
+	r := &kgo.Record{Topic: q.Topic, Key: bytesOf(q.Key), Value: bytesOf(q.Value), Headers: q.headers()}
 	flags, err := c.encode(r, q.Formats, p)
 	if err != nil {
+		return err
+	}
+	if err := c.checkRecord(r); err != nil {
 		return err
 	}
 	if q.Formats = (Formats{}); q.Partition == nil {
@@ -164,7 +207,10 @@ func (c *call) copyRecords(q CopyRecords, p *plan) error {
 		}
 	}
 	p.Summary = fmt.Sprintf("Copy the committed records in %s of topic %s to topic %s. Its consumers will receive them.",
-		count(int(offsetsIn(job.Ranges)), "offset"), q.Topic, q.Target)
+		wording.Count(int(offsetsIn(job.Ranges)), "offset"), q.Topic, q.Target)
+	if configs := c.leaderConfigs(); configs.Compacts(q.Target) && !configs.Compacts(q.Topic) {
+		p.Warnings = append(p.Warnings, "Topic "+q.Target+" is compacted, so the copy fails at the first record without a key.")
+	}
 	p.Command = c.copyCommand(q)
 	source := c.img.Topics.ByName.Get(q.Topic)
 	p.applyIn = func(c *call) (string, error) {
@@ -199,7 +245,7 @@ func (c *call) copyRanges(q CopyRecords, p *plan) ([]ops.OffsetRange, error) {
 	}
 	unstable, err := browse.StableRanges(c.ctx, c.user.admin, q.Topic, ranges)
 	if unstable > 0 {
-		p.Warnings = append(p.Warnings, "An open transaction leaves out the last "+count(int(unstable), "offset")+".")
+		p.Warnings = append(p.Warnings, "An open transaction leaves out the last "+wording.Count(int(unstable), "offset")+".")
 	}
 	switch n := offsetsIn(ranges); {
 	case err != nil:
@@ -246,7 +292,7 @@ func (c *call) runCopy(job browse.RecordCopy) (string, error) {
 	}
 	defer producer.Close()
 	copied, remaining, err := browse.CopyRecords(c.ctx, reader, job, producer)
-	done := count(copied, "record") + " to topic " + job.Target
+	done := wording.Count(copied, "record") + " to topic " + job.Target
 	if len(remaining) == 0 && err == nil {
 		return "Copied " + done + ".", nil
 	}

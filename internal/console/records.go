@@ -66,6 +66,8 @@ type Records struct {
 	Searched  int64             `json:"searched"`  // offsets, in this step
 	Ends      map[int32]int64   `json:"ends"`      // of the ranges
 	Warning   string            `json:"warning,omitempty"`
+	// Omitted is the reason why the search lacks partitions, in the first step. No later step reads them.
+	Omitted string `json:"omitted,omitempty"`
 	// Unstable counts the offsets that readCommitted leaves out because of an open transaction, in the first step.
 	Unstable int64 `json:"unstable,omitempty"`
 	// Undecoded counts the records of this step that did not match and could not be decoded, for UndecodedReason among others.
@@ -81,7 +83,9 @@ type Record struct {
 	Key       *Bytes   `json:"key"`
 	Value     *Bytes   `json:"value"`
 	Headers   []Header `json:"headers"`
-	Truncated bool     `json:"truncated"`
+	// HeaderCount includes the headers that truncation has removed.
+	HeaderCount int  `json:"headerCount"`
+	Truncated   bool `json:"truncated"`
 	// Transaction is committed, aborted, or pending at or above the last stable offset; absent without a transaction.
 	Transaction string `json:"transaction,omitempty"`
 }
@@ -103,7 +107,7 @@ type Header struct {
 // recordOf copies at most limit bytes each of the key, the value and all headers together.
 func recordOf(r browse.Record, limit int) Record {
 	out := Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []Header{},
-		Transaction: r.Transaction}
+		HeaderCount: len(r.Headers), Transaction: r.Transaction}
 	prefix := func(b []byte, n int) *Bytes {
 		if b == nil {
 			return nil
@@ -172,7 +176,8 @@ func (c *call) records(q RecordsRequest) (out Records, err error) {
 		return out, err
 	}
 	out = Records{Records: []Record{}, Remaining: append([]ops.OffsetRange{}, page.Remaining...), Ends: map[int32]int64{},
-		Searched: offsetsIn(ranges) - offsetsIn(page.Remaining), Warning: cmp.Or(warning, page.Warning, d.warning()), Unstable: unstable}
+		Searched: offsetsIn(ranges) - offsetsIn(page.Remaining), Warning: cmp.Or(warning, page.Warning, d.warning()), Unstable: unstable,
+		Omitted: warning}
 	out.Undecoded, out.UndecodedReason = d.undecoded()
 	for _, r := range ranges {
 		out.Ends[r.Partition] = r.To

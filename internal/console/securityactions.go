@@ -63,6 +63,7 @@ func (c *call) setUser(q SetUser, p *plan) error {
 		p.Summary = "Replace " + what
 		p.Warnings = append(p.Warnings, "Clients with the old password can no longer authenticate.")
 	}
+	p.basis = p.Summary
 	if strings.HasPrefix(q.Name, "User:") {
 		p.Warnings = append(p.Warnings, "The name includes User:, so its principal will be User:"+q.Name+".")
 	}
@@ -141,6 +142,14 @@ func (c *call) createACL(q ACL, p *plan) error {
 	}
 	if _, _, err := acl.Network(a.Host); err != nil {
 		return failf(http.StatusBadRequest, "invalid host: %.300v", err)
+	}
+	if err := ops.CheckMatchable(a); err != nil {
+		return failf(http.StatusBadRequest, "%.700v", err)
+	}
+	// The CLI accepts other types, because it also manages Apache Kafka clusters with a custom principal builder.
+	if kind, name, _ := strings.Cut(a.Principal, ":"); kind != acl.Anonymous.Type {
+		return failf(http.StatusBadRequest, "principal %.300s: no client has the principal type %.100q; use %s:%.300s",
+			a.Principal, kind, acl.Anonymous.Type, name)
 	}
 	if a.Operation != acl.AllOperations && !a.Type.Operations().Has(a.Operation) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("No request needs %v on this type of resource, so the ACL has no effect.",

@@ -11,7 +11,9 @@ import (
 	"tidemark/internal/acl"
 	"tidemark/internal/api"
 	"tidemark/internal/ops"
+	"tidemark/internal/units"
 	"tidemark/internal/wire"
+	"tidemark/internal/wording"
 )
 
 // CreateTopic is a new topic. Absent numbers are the cluster's defaults.
@@ -20,6 +22,15 @@ type CreateTopic struct {
 	Partitions        int32              `json:"partitions,omitempty"`
 	ReplicationFactor int16              `json:"replicationFactor,omitempty"`
 	Configs           map[string]*string `json:"configs,omitempty"`
+}
+
+// convertUnits replaces values such as 7d or 10GB with numbers, as the CLI does.
+func convertUnits(configs map[string]*string) {
+	for name, value := range configs {
+		if value != nil {
+			configs[name] = new(units.ConfigValue(name, *value))
+		}
+	}
 }
 
 func configFlags(configs map[string]*string) (flags []string) {
@@ -41,6 +52,7 @@ func (c *call) createTopic(q CreateTopic, p *plan) error {
 	if err := p.require(c, permission); err != nil {
 		return err
 	}
+	convertUnits(q.Configs)
 	t, err := c.user.admin.PlanTopicCreation(c.ctx, ops.NewTopic{Name: q.Topic, Partitions: cmp.Or(q.Partitions, -1),
 		ReplicationFactor: cmp.Or(q.ReplicationFactor, -1), Configs: q.Configs})
 	var flags []string
@@ -90,6 +102,7 @@ func (c *call) alterConfigs(q AlterConfigs, p *plan) error {
 		return err
 	}
 	admin := c.user.admin
+	convertUnits(q.Configs)
 	configs, err := admin.PlanConfigs(c.ctx, ops.TopicConfigs(q.Topic), q.Configs)
 	if err != nil {
 		return err
@@ -100,7 +113,7 @@ func (c *call) alterConfigs(q AlterConfigs, p *plan) error {
 }
 
 func (p *plan) showConfigs(admin *ops.Admin, configs ops.ConfigPlan) {
-	what := count(len(configs.Changes), "config") + " of " + configs.Resource.String() + "."
+	what := wording.Count(len(configs.Changes), "config") + " of " + configs.Resource.String() + "."
 	p.Summary, p.Warnings, p.Columns = "Change "+what, configs.Warnings, []string{"Config", "Current value", "New value"}
 	for _, change := range configs.Changes {
 		if p.addRow(change.Name, orUnknown(change.Old), orUnknown(change.New)); change.Destructive {
@@ -110,6 +123,7 @@ func (p *plan) showConfigs(admin *ops.Admin, configs ops.ConfigPlan) {
 	if configs.Tiering != nil {
 		p.Destructive, p.Warnings = true, append(p.Warnings, configs.Tiering.Sentences()...)
 	}
+	p.basis = jsonText(configs.Changes) + fmt.Sprint(p.Destructive)
 	p.onApply("Changed "+what, func(ctx context.Context) error { return admin.AlterConfigs(ctx, configs) })
 }
 
@@ -126,9 +140,10 @@ func (c *call) addPartitions(q TopicCount, p *plan) error {
 	admin := c.user.admin
 	increase, err := admin.PlanPartitionIncrease(c.ctx, q.Topic, q.Count)
 	if err == nil && increase.To == increase.From {
-		return failf(http.StatusBadRequest, "topic %s already has %s", q.Topic, count(increase.To, "partition"))
+		return failf(http.StatusBadRequest, "topic %s already has %s", q.Topic, wording.Count(increase.To, "partition"))
 	}
 	p.Summary = fmt.Sprintf("Increase topic %s from %d to %d partitions.", q.Topic, increase.From, increase.To)
+	p.basis = p.Summary
 	p.Warnings = []string{"This cannot be undone, and it changes which partition a key maps to."}
 	p.Command = c.commandLine("topics alter", q.Topic, "--partitions", fmt.Sprint(q.Count))
 	p.onApply(fmt.Sprintf("Topic %s has %d partitions.", q.Topic, increase.To),
@@ -160,5 +175,47 @@ func (c *call) deleteTopic(q struct {
 		}
 		return admin.DeleteTopic(ctx, q.Topic, false)
 	})
+	return nil
+}
+
+// DeleteRecords advances the log start offset of a partition.
+type DeleteRecords struct {
+	PartitionQuery
+	Before int64 `json:"before"` // the first offset to keep
+}
+
+func (c *call) deleteRecords(q DeleteRecords, p *plan) error {
+	if err := p.require(c, onTopic(acl.Delete, q.Topic, wire.KeyDeleteRecords)); err != nil {
+		return err
+	}
+	switch {
+	case api.IsInternal(q.Topic):
+		return failf(http.StatusBadRequest, "%s stores the state of groups or transactions; the console does not delete its records",
+			q.Topic)
+	case q.Before < 0:
+		return failf(http.StatusBadRequest, "the offset must not be negative")
+	}
+	admin := c.user.admin
+	t, err := admin.Topic(c.ctx, q.Topic)
+	if err != nil {
+		return err
+	}
+	selection := ops.Selection{Topic: q.Topic, Partitions: []int32{q.Partition}}
+	deletions, err := admin.PlanRecordDeletion(c.ctx, selection, ops.AtOffset(q.Before), true)
+	if err != nil {
+		return err
+	}
+	d := deletions[0]
+	if d.To == d.From {
+		return failf(http.StatusConflict, "there is nothing to delete: the log of %s-%d starts at offset %d", d.Topic, d.Partition, d.From)
+	}
+	what := fmt.Sprintf("the records of %s-%d before offset %d.", d.Topic, d.Partition, d.To)
+	p.Summary, p.Destructive, p.basis = "Permanently delete "+what, true, t.ID.String()
+	p.Warnings = []string{"Consumers that have not read these records will never receive them."}
+	p.Columns = []string{"Log start offset", "New log start offset", "Offsets deleted", "Offsets kept"}
+	p.addRow(d.From, d.To, d.To-d.From, d.End-d.To)
+	p.Command = c.commandLine("topics alter", q.Topic, "--delete-records-before", fmt.Sprint(q.Before),
+		"--partition", fmt.Sprint(d.Partition))
+	p.onApply("Deleted "+what, func(ctx context.Context) error { return admin.DeleteRecords(ctx, deletions) })
 	return nil
 }

@@ -134,6 +134,31 @@ func (a *Admin) Uncommitted(ctx context.Context, g GroupLag) (map[string][]int32
 	return out, err
 }
 
+// AddUncommitted adds to g.Partitions those of Uncommitted that no member is assigned. A failure becomes a warning.
+func (a *Admin) AddUncommitted(ctx context.Context, g *GroupLag) {
+	missing, err := a.Uncommitted(ctx, *g)
+	unlisted := map[model.TopicPartition]bool{}
+	for topic, partitions := range missing {
+		for _, p := range partitions {
+			unlisted[model.TopicPartition{Topic: topic, Partition: p}] = true
+		}
+	}
+	for _, p := range g.Partitions {
+		delete(unlisted, model.TopicPartition{Topic: p.Topic, Partition: p.Partition})
+	}
+	tps := SortedPartitions(unlisted)
+	end, endErr := a.ListOffsets(ctx, tps, LatestTimestamp)
+	if err = cmp.Or(err, endErr); err != nil {
+		g.Warnings = append(g.Warnings, "cannot describe the partitions without a committed offset: "+err.Error())
+	}
+	for _, tp := range tps {
+		g.Partitions = append(g.Partitions, PartitionLag{Topic: tp.Topic, Partition: tp.Partition, End: end.lookup(tp)})
+	}
+	slices.SortFunc(g.Partitions, func(x, y PartitionLag) int {
+		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
+	})
+}
+
 // totalLag is nil if nothing is committed or an end offset is unknown.
 func totalLag(committed, end Offsets) *int64 {
 	if len(committed) == 0 {

@@ -98,8 +98,29 @@ func (a *Admin) PlanOffsetReset(ctx context.Context, r OffsetReset) (ResetPlan, 
 	}
 	if plan.Type == ShareType {
 		err = a.warnOfOtherPartitions(ctx, g, tps, &plan)
+	} else if r.To == nil && r.Exact == nil && len(r.Topics) == 0 {
+		err = a.warnOfUnshifted(ctx, tps, &plan)
 	}
 	return plan, err
+}
+
+// warnOfUnshifted names the partitions of the group's topics that a shift leaves out, because they have no offset to shift.
+func (a *Admin) warnOfUnshifted(ctx context.Context, shifted []model.TopicPartition, plan *ResetPlan) error {
+	topics, err := a.topicsOf(ctx, shifted)
+	var names []string
+	for name, t := range topics {
+		for p := range t.Partitions {
+			tp := model.TopicPartition{Topic: name, Partition: p}
+			if _, found := slices.BinarySearchFunc(shifted, tp, model.TopicPartition.Compare); !found {
+				names = append(names, tp.String())
+			}
+		}
+	}
+	if len(names) > 0 {
+		plan.Warnings = append(plan.Warnings, "the shift leaves out the partitions without a committed offset: "+SomeNames(names)+
+			"; a reset to a position includes them")
+	}
+	return err
 }
 
 // groupToReset returns an empty group if the reset creates it.

@@ -49,7 +49,7 @@ func TestConsoleInjectsFaults(t *testing.T) {
 	c := startConsoleCluster(t, "--brokers", "3", "--racks", "2", "--keep-running")
 	c.faults = []cluster.Fault{cluster.CutOff}
 	cluster.CreateTopic(t, c.bootstrap, "orders", 1, 3, nil)
-	run("faults.test", "CONSOLE_URL="+c.waitFor(`lab +(\S+)`)[1], "PICTURES="+*pictures)
+	run("faults.test", "CONSOLE_URL="+c.waitFor(`lab +(\S+)`)[1], "NODE_1_URL="+c.url, "PICTURES="+*pictures)
 }
 
 // TestConsolePictures takes screenshots for people to review. readme.png is the one in README.md.

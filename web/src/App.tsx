@@ -8,7 +8,7 @@ import { DevBar } from "./components/DevBar";
 import { Icon } from "./components/Icon";
 import { Sidebar } from "./components/Sidebar";
 import { Notice } from "./components/ui";
-import { capitalize, clock, visible } from "./format";
+import { clock, sentence, visible } from "./format";
 import { type Polled, usePoll } from "./poll";
 import { hrefWith, numberParam, type Route, setParams, useRoute } from "./router";
 import { CurrentView, viewQuery } from "./routes";
@@ -26,6 +26,7 @@ export function App() {
   const view = usePoll(viewUrl(query), viewInterval, undefined, loadView);
   const [action, setAction] = useState<ActionForm>();
   const [toast, setToast] = useState("");
+  const applying = useRef(false);
   const main = useRef<HTMLElement>(null);
 
   useEffect(() => {
@@ -37,7 +38,7 @@ export function App() {
     // as after a page load, for keyboards and screen readers
     main.current?.focus({ preventScroll: true });
     scrollTo(0, 0);
-    setAction(undefined);
+    if (!applying.current) setAction(undefined);
   }, [path, session.data?.principal]);
   useEffect(() => {
     // The cleanup runs after the next paint, so the timer can still fire for a newer message.
@@ -69,7 +70,14 @@ export function App() {
           {cluster ? <Guarded key={`${path} ${who.principal}`} route={route} /> : !view.error && <Loading />}
         </div>
       </main>
-      {action && <ActionDialog form={action} onClose={() => setAction(undefined)} onApplied={setToast} />}
+      {action && (
+        <ActionDialog
+          form={action}
+          onClose={() => setAction(undefined)}
+          onApplying={(running) => (applying.current = running)}
+          onApplied={setToast}
+        />
+      )}
       <div role="status" class="toasts">
         {toast && (
           <p class="toast">
@@ -96,7 +104,7 @@ function Connection({ view: { data, error, receivedAt }, route, proxied }: { vie
     return (
       <div class="banner">
         <Notice tone="bad">
-          {visible(capitalize(error.message))}.{data && ` The data shown is from ${clock(receivedAt ?? 0)}.`}
+          {visible(sentence(error.message))}.{data && ` The data shown is from ${clock(receivedAt ?? 0)}.`}
         </Notice>
       </div>
     );

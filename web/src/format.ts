@@ -42,6 +42,17 @@ export const count = (n: number, noun: string) => `${integer(n)} ${noun}${n === 
 export const brokerList = (ids: number[]) => `${ids.length === 1 ? "broker" : "brokers"} ${ids.join(", ")}`;
 export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 
+const sentenceStarts = new Set(
+  (
+    "a an the this that these there it its no not nothing only some all cannot could invalid expected unknown unsupported enter specify " +
+    "requires reading writing listing removing waiting topic partition group share broker node offset principal host user value key " +
+    "transaction quotas actions if self-healing balancing rack"
+  ).split(" "),
+);
+
+/** Capitalizes a message, unless it may begin with a topic, config or other name, whose case matters. */
+export const sentence = (text: string) => (sentenceStarts.has(/^[^\s:]*/.exec(text)?.[0] ?? "") ? capitalize(text) : text);
+
 /** Turns a code such as FETCH_STOPPED or catching-up into words. */
 export const words = (code: string) => code.toLowerCase().replace(/[_-]/g, " ");
 

@@ -23,6 +23,10 @@ export interface SearchState {
   undecoded: number;
   undecodedReason?: string;
   running: boolean;
+  /** Why the search lacks partitions. */
+  omitted?: string;
+  /** The matches so far. The list has only the last recordsMax. */
+  found: number;
   /** Every selected offset was searched. */
   complete: boolean;
   warning?: string;
@@ -36,7 +40,16 @@ const pageRecords = 50,
 // After this many steps of about two seconds, the user has to ask for more.
 const stepsMax = 10;
 
-const initial: SearchState = { records: [], remaining: [], searched: 0, skipped: 0, undecoded: 0, running: true, complete: false };
+const initial: SearchState = {
+  records: [],
+  remaining: [],
+  found: 0,
+  searched: 0,
+  skipped: 0,
+  undecoded: 0,
+  running: true,
+  complete: false,
+};
 
 export const offsetsIn = (ranges: OffsetRange[]) => ranges.reduce((total, r) => total + r.to - r.from, 0);
 
@@ -55,14 +68,26 @@ async function scan(request: object, ranges: OffsetRange[] | undefined, signal: 
       ...old,
       ...addUndecoded(old, page),
       records: [...old.records, ...records].slice(-recordsMax),
+      found: old.found + records.length,
+      omitted: page.omitted ?? old.omitted,
       remaining,
       unstable: unstable ?? old.unstable,
       complete: !remaining.length,
       searched: old.searched + searched,
-      warning,
+      warning: warning ?? old.omitted,
     }));
     ranges = remaining;
     found += records.length;
+  }
+}
+
+/** Runs a search to its end, and yields each step. */
+export async function* allSteps(request: SearchRequest, signal: AbortSignal): AsyncGenerator<Records> {
+  let ranges: OffsetRange[] | undefined;
+  while (ranges?.length !== 0) {
+    const page: Records = await post<Records>("records", { ...request, continue: ranges }, signal);
+    yield page;
+    ranges = page.remaining;
   }
 }
 

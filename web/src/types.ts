@@ -544,6 +544,8 @@ export interface KafkaRecord {
   truncated: boolean;
   transaction?: "committed" | "aborted" | "pending";
   headers: { key: Bytes; value: Bytes | null }[];
+  /** Includes the headers that truncation has removed. */
+  headerCount?: number;
 }
 
 export interface OffsetRange {
@@ -558,6 +560,8 @@ export interface Position {
 }
 
 export interface Records {
+  /** Why the search lacks partitions. Only the first step has it. */
+  omitted?: string;
   records: KafkaRecord[];
   remaining: OffsetRange[];
   searched: number;

@@ -82,7 +82,7 @@ scenario("an open transaction holds back the last stable offset", async (tab) =>
 });
 
 scenario("lag that is only a marker, or that leaves out partitions, says so", async (tab) => {
-  await tab.visit("groups/auditor", "Only transaction markers remain", "no committed offset for 1 assigned partition", "≥ 1");
+  await tab.visit("groups/auditor", "Only transaction markers remain", "no committed offset for 1 partition", "≥ 1");
   await tab.visit("groups");
   await tab.waitFor(tab.row("auditor", "≥ 1"));
   await tab.visit("topics");

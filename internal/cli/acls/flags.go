@@ -3,18 +3,17 @@ package acls
 import (
 	"cmp"
 	"errors"
-	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/acl"
-	"tidemark/internal/auth/dn"
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
 	"tidemark/internal/legible"
+	"tidemark/internal/ops"
 )
 
 // resourceFlags select the resource of an ACL.
@@ -100,19 +99,10 @@ func checkPrincipal(text string) error {
 
 // checkMatchable rejects an ACL that can never match a request, and suggests a correction.
 func checkMatchable(a acl.ACL) error {
-	kind, name, _ := strings.Cut(a.Principal, ":")
-	_, network, _ := acl.Network(a.Host)
-	_, err := netip.ParseAddr(a.Host)
-	switch begin, _, star := strings.Cut(a.Name, acl.Wildcard); {
-	case kind != acl.Anonymous.Type && strings.EqualFold(kind, acl.Anonymous.Type):
-		return command.Usagef("--principal %s: the principal type is case-sensitive; use %s:%s", a.Principal, acl.Anonymous.Type, name)
-	case dn.Normalize(name) != name:
-		return command.Usagef("--principal '%s': the principal of such a certificate is '%s:%s'", a.Principal, kind,
-			dn.Normalize(name))
-	case a.Host != acl.Wildcard && !network && err != nil:
-		return command.Usagef("--host %s: expected an IP address, a network such as 10.0.0.0/8, or %s for all hosts", a.Host,
-			acl.Wildcard)
-	case star && a.Type == acl.Topic && a.Name != acl.Wildcard:
+	if err := ops.CheckMatchable(a); err != nil {
+		return command.Usagef("--%w", err)
+	}
+	if begin, _, star := strings.Cut(a.Name, acl.Wildcard); star && a.Type == acl.Topic && a.Name != acl.Wildcard {
 		return command.Usagef("--topic '%s': wildcards inside a name are not supported; use --topic %s --prefix to match a prefix",
 			a.Name, legible.ShellWord(begin))
 	}

@@ -4,20 +4,26 @@ import { Loading, Warnings } from "../components/Async";
 import { Dialog } from "../components/Dialog";
 import { FileInput } from "../components/FileInput";
 import { Table } from "../components/Table";
-import { Command, Name, Notice } from "../components/ui";
-import { capitalize, integer, visible } from "../format";
+import { Command, isRepeatedClick, Name, Notice } from "../components/ui";
+import { integer, sentence, visible } from "../format";
 import { filesOf } from "../formats";
 import type { Preview } from "../types";
 import type { ActionForm, Field, Values } from "./form";
+
+/** The response to a preview that no longer describes the cluster. */
+const staleStatus = 412;
 
 /** Asks for the input, shows the server's preview, and applies it. */
 export function ActionDialog({
   form,
   onClose,
+  onApplying,
   onApplied,
 }: {
   form: ActionForm;
   onClose: () => void;
+  /** While a change runs, the dialog must stay, so that it can show a failure. */
+  onApplying: (running: boolean) => void;
   onApplied: (message: string) => void;
 }) {
   const fields = form.fields ?? [];
@@ -26,13 +32,14 @@ export function ActionDialog({
   const [confirmation, setConfirmation] = useState("");
   const [error, setError] = useState("");
   const [busy, setBusy] = useState(false);
+  const [applying, setApplying] = useState(false);
   const summary = useRef<HTMLParagraphElement>(null);
 
   const attempt = useCallback((step: () => Promise<void>) => {
     setBusy(true);
     setError("");
     step()
-      .catch((e: unknown) => setError(capitalize(asApiError(e).message)))
+      .catch((e: unknown) => setError(sentence(asApiError(e).message)))
       .finally(() => setBusy(false));
   }, []);
   const loadPreview = useCallback(
@@ -42,13 +49,29 @@ export function ActionDialog({
       }),
     [attempt, form],
   );
+  const change = async (id: string) => {
+    setApplying(true);
+    onApplying(true);
+    try {
+      return (await post<{ message: string }>("apply", { id })).message;
+    } finally {
+      setApplying(false);
+      onApplying(false);
+    }
+  };
   const apply = (id: string) =>
     attempt(async () => {
       try {
-        onApplied((await post<{ message: string }>("apply", { id })).message);
+        onApplied(await change(id));
       } catch (e) {
+        const { status, message } = asApiError(e);
         setPreview(undefined); // it can be applied only once
-        throw asApiError(e).status === 0 ? new Error("the node did not respond; check whether the action took effect before retrying") : e;
+        setConfirmation("");
+        apiEvents.dispatchEvent(new Event("changed")); // it may have been applied in part
+        if (status === 0) throw new Error("the node did not respond; check whether the action took effect before retrying", { cause: e });
+        if (status !== staleStatus) throw e;
+        setPreview(await post<Preview>(`preview/${form.action}`, form.request(values)));
+        throw new Error(`${message}. Review this new preview.`, { cause: e });
       }
       onClose();
       if (form.next) location.assign(form.next(values));
@@ -66,9 +89,10 @@ export function ActionDialog({
   };
   const unconfirmed = preview !== undefined && form.confirm !== undefined && confirmation.trim() !== form.confirm;
   return (
-    <Dialog title={form.title} onClose={onClose}>
+    <Dialog title={form.title} locked={applying} onClose={onClose}>
       <form onSubmit={submit}>
         <div class="dialog-body stack">
+          {form.warning && <Notice tone="warn">{visible(form.warning)}</Notice>}
           {!preview && fields.length > 0 && form.intro && <p class="muted">{visible(form.intro)}</p>}
           {preview ? (
             <p class="summary" ref={summary} tabIndex={-1}>
@@ -94,16 +118,22 @@ export function ActionDialog({
         </div>
         <div class="dialog-footer">
           {error && <Notice tone="bad">{visible(error)}</Notice>}
+          {applying && <Notice tone="info">The change is running and cannot be cancelled.</Notice>}
           {preview && fields.length > 0 ? (
-            <button type="button" onClick={() => setPreview(undefined)}>
+            <button type="button" disabled={applying} onClick={() => setPreview(undefined)}>
               Back
             </button>
           ) : (
-            <button type="button" onClick={onClose}>
+            <button type="button" disabled={applying} onClick={onClose}>
               Cancel
             </button>
           )}
-          <button type="submit" class={preview?.destructive ? "primary danger" : "primary"} disabled={busy || unconfirmed}>
+          <button
+            type="submit"
+            class={preview?.destructive ? "primary danger" : "primary"}
+            disabled={busy || unconfirmed}
+            onClick={(e) => isRepeatedClick(e) && e.preventDefault()} // a double click on Preview must not apply
+          >
             {preview ? "Apply" : error && !fields.length ? "Retry" : "Preview"}
           </button>
         </div>

@@ -23,6 +23,8 @@ export interface ActionForm {
   action: string;
   /** Says above the fields what the action does, and to what. */
   intro?: string;
+  /** Stays above the fields and the preview. */
+  warning?: string;
   fields?: Field[];
   /** Returns the request, or throws an error that explains the input's mistake. */
   request: (values: Values) => object;
@@ -55,6 +57,18 @@ export function parsePairs(text = ""): Record<string, string> {
     pairs.set(name, line.slice(at + 1).trim());
   }
   return Object.fromEntries(pairs);
+}
+
+/** Parses lines of name=value as typed: in order, with repeated names and white space, and without comments. */
+export function parseHeaders(text = ""): { key: string; value: string }[] {
+  return text
+    .split("\n")
+    .filter((line) => line.trim())
+    .map((line) => {
+      const at = line.indexOf("=");
+      if (at < 0) throw new Error(`expected a header as name=value, but found "${line.slice(0, 60)}"`);
+      return { key: line.slice(0, at), value: line.slice(at + 1) };
+    });
 }
 
 export function parseBrokers(text = ""): number[] {

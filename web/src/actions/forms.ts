@@ -13,7 +13,7 @@ export const createTopic: ActionForm = {
     { name: "topic", label: "Name", required: true },
     { name: "partitions", label: "Partitions", type: "number", min: 1, placeholder: "Cluster default" },
     { name: "factor", label: "Replication factor", type: "number", min: 1, placeholder: "Cluster default" },
-    { name: "configs", label: "Configs, one name=value per line", type: "textarea", placeholder: "retention.ms=86400000" },
+    { name: "configs", label: "Configs, one name=value per line", type: "textarea", placeholder: "retention.ms=7d" },
   ],
   request: (v) => ({
     topic: v.topic?.trim(),

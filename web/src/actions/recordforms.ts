@@ -3,7 +3,7 @@ import { filesOf, type Part, writeFormats } from "../formats";
 import { hrefWith } from "../router";
 import { zone } from "../timezone";
 import type { Choice } from "../types";
-import { type ActionForm, type Field, optionalNumber, parsePairs, position, type Values } from "./form";
+import { type ActionForm, type Field, optionalNumber, parseHeaders, position, type Values, wholeNumber } from "./form";
 
 function formatFields(topic: string, part: Part, registry: boolean, present: (v: Values) => boolean): Field[] {
   const title = capitalize(part),
@@ -55,7 +55,7 @@ export const produce = (topic: string, registry: boolean): ActionForm => ({
     value: v.tombstone ? null : v.value,
     keyFormat: v.key ? choice("key", v) : undefined,
     valueFormat: v.tombstone ? undefined : choice("value", v),
-    headers: parsePairs(v.headers),
+    headerList: parseHeaders(v.headers),
     partition: optionalNumber(v.partition),
   }),
 });
@@ -110,4 +110,21 @@ export const copyRecords = (topic: string, one?: { partition: number; offset: nu
     newTimestamps: !!v.newTimestamps,
   }),
   next: one && (() => hrefWith({ record: undefined })), // the open record would cover the result
+});
+
+/** Copies from a record browser that has a filter or a selection, which a copy cannot apply. */
+export const copyUnfiltered = (topic: string): ActionForm => ({
+  ...copyRecords(topic),
+  warning:
+    "The copy ignores the filters, the partition and the start of your search. It copies every committed record of the range " +
+    "that you choose here. To copy only the matches, export them and run tidemark produce --json.",
+});
+
+export const deleteRecords = (topic: string, partition: number): ActionForm => ({
+  title: "Delete records",
+  action: "delete-records",
+  intro: `Deletes the oldest records of partition ${topic}-${partition}. The record at this offset stays.`,
+  fields: [{ name: "before", label: "Delete before offset", type: "number", min: 0, required: true }],
+  request: (v) => ({ topic, partition, before: wholeNumber(v.before) }),
+  confirm: `${topic}-${partition}`,
 });

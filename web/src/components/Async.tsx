@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { signedOut, useCluster } from "../cluster";
-import { brokerList, capitalize, clock, visible } from "../format";
+import { brokerList, clock, sentence, visible } from "../format";
 import type { Polled } from "../poll";
 import { Empty, Notice } from "./ui";
 
@@ -36,7 +36,7 @@ export function Async<T>({
     const title = { 403: "Access denied", 404: "Not found" }[error.status] ?? "Unavailable";
     return (
       <Empty icon={error.status === 403 ? "lock" : "unknown"} title={title}>
-        {visible(capitalize(error.message))}.
+        {visible(sentence(error.message))}.
       </Empty>
     );
   }
@@ -59,7 +59,7 @@ export const Warnings = ({ list }: { list?: string[] | null }) => (
   <>
     {list?.map((w) => (
       <Notice key={w} tone="warn">
-        {visible(capitalize(w))}
+        {visible(sentence(w))}
       </Notice>
     ))}
   </>

@@ -27,6 +27,8 @@ interface Props {
   fractional?: boolean;
   /** Replaces the latest value in the legend. */
   summarize?: (values: Series) => number | null;
+  /** Values are unknown for a time, so a summary is a lower bound. */
+  gaps?: boolean;
 }
 
 const height = 140;
@@ -87,7 +89,7 @@ function options({ lines, format, stepped, fractional }: Props, width: number, o
 
 /** A time series chart. Its legend shows the latest values, or those under the pointer. */
 export function Chart(props: Props) {
-  const { title, hint, times, lines, format, summarize } = props;
+  const { title, hint, times, lines, format, summarize, gaps } = props;
   const box = useRef<HTMLDivElement>(null),
     plot = useRef<uPlot | undefined>(undefined),
     latest = useRef(props);
@@ -108,6 +110,7 @@ export function Chart(props: Props) {
   }, [theme, shape]);
   useEffect(() => plot.current?.setData([times, ...lines.flatMap(strokes).map((s) => s.values)]), [times, lines, theme]);
   const shown = (values: Series) => (hover !== undefined ? values[hover] : summarize ? summarize(values) : values.at(-1));
+  const isBound = (line: Line) => (hover === undefined && summarize ? gaps : line.lowerBounds?.at(hover ?? -1));
   return (
     <section class="card chart">
       <div class="chart-title">
@@ -118,7 +121,7 @@ export function Chart(props: Props) {
         {lines.map((line) => (
           <li key={line.label}>
             <i style={{ background: `var(${line.color})` }} />
-            {line.label}: <b>{lowerBound(format(shown(line.values)), line.lowerBounds?.at(hover ?? -1))}</b>
+            {line.label}: <b>{lowerBound(format(shown(line.values)), isBound(line))}</b>
           </li>
         ))}
       </ul>

@@ -1,11 +1,12 @@
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { apiEvents, asApiError, post } from "../api";
 import { isFaulty, obstacle, stateOf, type Target, verbs } from "../faults";
-import { capitalize } from "../format";
+import { capitalize, sentence } from "../format";
 import type { Polled } from "../poll";
 import { href, partitionHref, type Route } from "../router";
 import type { DevState } from "../types";
 import { Icon } from "./Icon";
+import { isRepeatedClick } from "./ui";
 
 /** The targets in groups: each rack with its nodes, and the roles of the partition that is shown. */
 function targetsOf({ nodes }: DevState, { path: [section, topic, kind, index] }: Route): Target[][] {
@@ -32,18 +33,24 @@ function targetsOf({ nodes }: DevState, { path: [section, topic, kind, index] }:
 export function DevBar({ dev, route, onMessage }: { dev: Polled<DevState>; route: Route; onMessage: (message: string) => void }) {
   const [busy, setBusy] = useState(false);
   const [selected, setSelected] = useState<string>();
+  const running = useRef(new Set<string>());
   const { data, error } = dev;
   if (!data) return error ? null : <div class="devbar" />; // so that the page does not jump
   const run = (verb: string, selector: Target["selector"] & { all?: boolean } = {}) => {
+    // A repeated fault would hit the next leader or follower.
+    const command = JSON.stringify([verb, selector]);
+    if (running.current.has(command)) return;
+    running.current.add(command);
     setBusy(true);
     post<DevState>("dev", { verb, ...selector })
-      .then(({ notes = [] }) => notes.length && onMessage(notes.map((note) => `${capitalize(note)}.`).join(" ")))
+      .then(({ notes = [] }) => notes.length && onMessage(notes.map((note) => `${sentence(note)}.`).join(" ")))
       .catch((e: unknown) => {
         const error = asApiError(e);
-        if (error.status !== 0) onMessage(capitalize(error.message)); // 0: this node was the target
+        if (error.status !== 0) onMessage(sentence(error.message)); // 0: this node was the target
       })
       .finally(() => {
-        setBusy(false);
+        running.current.delete(command);
+        setBusy(running.current.size > 0);
         apiEvents.dispatchEvent(new Event("changed"));
       });
   };
@@ -52,7 +59,7 @@ export function DevBar({ dev, route, onMessage }: { dev: Polled<DevState>; route
     hints = new Set(verbs.map((v) => target && obstacle(data, target, v))),
     watch = data.loadTopic && partitionHref({ topic: data.loadTopic, partition: 0 });
   return (
-    <section aria-label="Local cluster controls" aria-busy={busy}>
+    <section aria-label="Local cluster controls" aria-busy={busy} onClickCapture={(e) => isRepeatedClick(e) && e.stopPropagation()}>
       <div class={error ? "devbar stale" : "devbar"}>
         <strong>Faults</strong>
         {targets.map((group) => (

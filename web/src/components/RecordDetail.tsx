@@ -2,9 +2,9 @@ import { useMemo, useState } from "preact/hooks";
 import { ActionButton } from "../actions/ActionButton";
 import { copyRecords } from "../actions/recordforms";
 import { asApiError, consoleUrl, get, post } from "../api";
-import { decode, download, formatJson, hex, hexDump, lossyText, readable } from "../bytes";
+import { decode, download, exportLine, formatJson, hex, hexDump, lossyText, readable } from "../bytes";
 import { useCluster } from "../cluster";
-import { bytes, capitalize, timestamp, visible } from "../format";
+import { bytes, capitalize, count, sentence, timestamp, visible } from "../format";
 import { formatName, formatsOf, isBinaryFormat, type Part, readFormats } from "../formats";
 import { usePoll } from "../poll";
 import { setParams } from "../router";
@@ -34,24 +34,32 @@ export async function completeRecord(topic: string, r: KafkaRecord, signal?: Abo
   return whole;
 }
 
-/** One line of a key or value. */
-export function Excerpt({ of }: { of: Bytes | null }) {
+/** The size of all the data, to follow a part of it. */
+const Shortened = ({ of }: { of: Bytes }) => <span class="muted">… ({bytes(of.size)} in all)</span>;
+
+const isPartial = (of: Bytes | null) => !!of && decode(of).length < of.size;
+
+/** The beginning of a key or value, or with whole all that was loaded. */
+export function Excerpt({ of, whole }: { of: Bytes | null; whole?: boolean }) {
+  const [charsMax, bytesMax] = whole ? [Infinity, Infinity] : [300, 48];
   if (!of) return <Tag>null</Tag>;
   if (!of.size) return <Tag>empty</Tag>;
   if (isBinaryFormat(of.decoded))
     return (
       <code class="excerpt">
-        <Tag>{formatLabel(of.decoded)}</Tag> {visible(of.decoded.json.slice(0, 300))}
+        <Tag>{formatLabel(of.decoded)}</Tag> {visible(of.decoded.json.slice(0, charsMax))}
+        {of.decoded.json.length > charsMax && <Shortened of={of} />}
       </code>
     );
   const text = readable(of),
     failure = of.decoded?.format === "raw" ? undefined : failureOf(of),
     label = failure ? "not decoded" : text === undefined && "binary";
   return (
-    <code class="excerpt" title={failure && visible(capitalize(failure))}>
+    <code class="excerpt" title={failure && visible(sentence(failure))}>
       {label && <Tag>{label}</Tag>}
       {label && " "}
-      {text === undefined ? hex(decode(of).subarray(0, 48)) : visible(text.slice(0, 300))}
+      {text === undefined ? hex(decode(of).subarray(0, bytesMax)) : visible(text.slice(0, charsMax))}
+      {(isPartial(of) || (text === undefined ? of.size > bytesMax : text.length > charsMax)) && <Shortened of={of} />}
     </code>
   );
 }
@@ -75,11 +83,11 @@ export function RecordDetail({ topic, partition, offset, query }: Props) {
   const request = JSON.stringify({ topic, partition, offset, maxBytes: shownBytes, ...formatsOf(topic, query) }),
     record = usePoll(request, 3_600_000, undefined, loadDecoded);
   const [error, setError] = useState("");
-  const save = (r: KafkaRecord, part: Part) =>
-    void completeRecord(topic, r).then(
-      ({ [part]: data }) => download(`${partition}-${offset}.${part}.bin`, data ? [decode(data)] : []),
-      (e: unknown) => setError(asApiError(e).message),
-    );
+  const save = (r: KafkaRecord, name: string, content: (whole: KafkaRecord) => BlobPart[]) =>
+    void completeRecord(topic, r)
+      .then((whole) => download(`${partition}-${offset}.${name}`, content(whole)))
+      .catch((e: unknown) => setError(sentence(asApiError(e).message)));
+  const savePart = (r: KafkaRecord, part: Part) => save(r, `${part}.bin`, ({ [part]: data }) => (data ? [decode(data)] : []));
   return (
     <Dialog wide title={`Partition ${partition}, offset ${offset}`} onClose={() => setParams({ record: undefined })}>
       <div class="dialog-body">
@@ -99,23 +107,40 @@ export function RecordDetail({ topic, partition, offset, query }: Props) {
                 <Notice tone="info">Its transaction or an earlier one is still open, so read_committed consumers do not see it yet.</Notice>
               )}
               {error && <Notice tone="bad">{error}</Notice>}
-              <Payload part="key" query={query} of={r.key} onDownload={() => save(r, "key")} />
-              <Payload part="value" query={query} of={r.value} onDownload={() => save(r, "value")} />
-              <h3>Headers</h3>
-              <Table
-                label="Headers"
-                rows={r.headers}
-                empty={<p class="muted">None</p>}
-                columns={[
-                  { title: "Name", cell: (h) => <Excerpt of={h.key} /> },
-                  { title: "Value", cell: (h) => <Excerpt of={h.value} /> },
-                ]}
-              />
+              <Payload part="key" query={query} of={r.key} onDownload={() => savePart(r, "key")} />
+              <Payload part="value" query={query} of={r.value} onDownload={() => savePart(r, "value")} />
+              <Headers of={r} onDownload={() => save(r, "jsonl", (whole) => [exportLine(topic, whole)])} />
             </>
           )}
         </Async>
       </div>
     </Dialog>
+  );
+}
+
+function Headers({ of: { headers, headerCount = headers.length }, onDownload }: { of: KafkaRecord; onDownload: () => void }) {
+  const omitted = headerCount - headers.length;
+  return (
+    <>
+      <h3>Headers</h3>
+      {(omitted > 0 || headers.some((h) => isPartial(h.key) || isPartial(h.value))) && (
+        <Notice tone="info">
+          Showing the first {bytes(shownBytes)} of the headers{omitted > 0 && `, without the last ${count(omitted, "header")}`}.{" "}
+          <button class="link" onClick={onDownload}>
+            Download the record with all headers
+          </button>
+        </Notice>
+      )}
+      <Table
+        label="Headers"
+        rows={headers}
+        empty={<p class="muted">None</p>}
+        columns={[
+          { title: "Name", cell: (h) => <Excerpt whole of={h.key} /> },
+          { title: "Value", cell: (h) => <Excerpt whole of={h.value} /> },
+        ]}
+      />
+    </>
   );
 }
 
@@ -180,7 +205,7 @@ function Payload({ part, of, query, onDownload }: { part: Part; of: Bytes | null
           {decoded.schemaId && ` · schema ID ${decoded.schemaId}`}
         </p>
       )}
-      {remark && <Notice tone={decoded?.error && decoded.format !== "raw" ? "warn" : "info"}>{visible(capitalize(remark))}.</Notice>}
+      {remark && <Notice tone={decoded?.error && decoded.format !== "raw" ? "warn" : "info"}>{visible(sentence(remark))}.</Notice>}
       {format === "JSON" && isBinaryFormat(decoded)
         ? decoded.truncated && <Notice tone="info">Showing the first {bytes(shownBytes)}. Use tidemark consume to see the rest.</Notice>
         : raw.length < of.size && <Notice tone="info">Showing the first {bytes(raw.length)}. Download it to see the rest.</Notice>}

@@ -1,6 +1,6 @@
 import { useRef } from "preact/hooks";
 import { useCluster } from "../cluster";
-import { bytes, capitalize, count, duration, integer, lowerBound, visible } from "../format";
+import { bytes, capitalize, count, duration, integer, lowerBound, sentence, visible } from "../format";
 import { type Health, lagCause, lagText } from "../health";
 import { logScale, type LogScale } from "../logscale";
 import { backlogOf, holdersOf, type Replica, replicasOf, watermarkStatus } from "../replicas";
@@ -168,7 +168,7 @@ function Row({ partition: p, replica, scale }: { partition: PartitionDetail; rep
         </dl>
         {(cause || log.error) && (
           <p class="cause">
-            {capitalize(log.error ?? cause ?? "")}
+            {sentence(log.error ?? cause ?? "")}
             {follower?.detail && <span> ({follower.detail})</span>}
           </p>
         )}

@@ -188,3 +188,6 @@ export function Command({ text }: { text: string }) {
     </div>
   );
 }
+
+/** Whether a click is the second of a double click. */
+export const isRepeatedClick = (e: MouseEvent) => e.detail > 1;

@@ -8,7 +8,7 @@ import { EventList, MissingEvents, newestFirst, useTimeline } from "../component
 import { PartitionLink } from "../components/PartitionTable";
 import { localPage, Pager, Table } from "../components/Table";
 import { Card, Empty, Name, Notice, PageHeader, Stat, Stats } from "../components/ui";
-import { compact, count, integer, lagOf, timeLag, unknown, visible } from "../format";
+import { compact, count, integer, lagOf, lowerBound, timeLag, unknown, visible } from "../format";
 import { groupHealth } from "../health";
 import type { Group } from "../types";
 import { Members } from "./GroupMembers";
@@ -43,6 +43,11 @@ function trend({ history, lag }: Group, now: number): string | undefined {
     : `${lag > before ? "Up" : "Down"} ${integer(Math.abs(lag - before))} in the last minute`;
 }
 
+function partitionLag(p: Group["partitions"][number]): string {
+  if (p.committedOffset === null) return "No committed offset";
+  return p.lag && p.lagMs === 0 ? `${integer(p.lag)} (markers)` : integer(p.lag);
+}
+
 function Details({ group: g, query }: { group: Group; query: URLSearchParams }) {
   const events = useTimeline({}, g.members.map((m) => m.memberId).join() + g.state);
   const chart = useMemo(() => {
@@ -62,7 +67,7 @@ function Details({ group: g, query }: { group: Group; query: URLSearchParams }) 
       <Warnings list={g.warnings?.slice(0, 3)} />
       {uncommitted > 0 && (
         <Notice tone="warn">
-          The lag is incomplete: the group has no committed offset for {count(uncommitted, "assigned partition")}.
+          The lag is incomplete: the group has no committed offset for {count(uncommitted, "partition")} with records.
         </Notice>
       )}
       <Stats>
@@ -71,7 +76,7 @@ function Details({ group: g, query }: { group: Group; query: URLSearchParams }) 
           value={lagOf(g.lag, uncommitted > 0)}
           note={g.lag && oldest === 0 ? "Only transaction markers remain" : (trend(g, Date.now() / 1000) ?? "Offsets")}
         />
-        <Stat label="Time lag" value={timeLag(oldest)} note="Age of the oldest unread record" />
+        <Stat label="Time lag" value={lowerBound(timeLag(oldest), uncommitted > 0)} note="Age of the oldest unread record" />
         <Stat
           label="Members"
           value={integer(g.members.length)}
@@ -90,7 +95,7 @@ function Details({ group: g, query }: { group: Group; query: URLSearchParams }) 
             { title: "Consumer", wide: true, cell: (p) => <Name text={p.clientId ?? unknown} /> },
             { title: "Committed offset", numeric: true, wide: true, cell: (p) => integer(p.committedOffset) },
             { title: "High watermark", numeric: true, wide: true, cell: (p) => integer(p.endOffset) },
-            { title: "Lag", numeric: true, cell: (p) => (p.lag && p.lagMs === 0 ? `${integer(p.lag)} (markers)` : integer(p.lag)) },
+            { title: "Lag", numeric: true, cell: partitionLag },
             { title: "Time lag", numeric: true, cell: (p) => timeLag(p.lagMs) },
             {
               title: "Action",

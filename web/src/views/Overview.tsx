@@ -5,7 +5,7 @@ import { Chart, type Line, RangeChoice, rangeMinutes } from "../components/Chart
 import { EventList, isInternal } from "../components/EventList";
 import { Findings } from "../components/Findings";
 import { PartitionTable } from "../components/PartitionTable";
-import { Card, PageHeader, Stat, Stats } from "../components/ui";
+import { Card, Notice, PageHeader, Stat, Stats } from "../components/ui";
 import { byteRate, bytes, clock, compact, count, integer, millis } from "../format";
 import { unmetMinimum } from "../health";
 import { href } from "../router";
@@ -90,18 +90,35 @@ function perBroker(all: Record<string, Series>, lowerBounds?: Record<string, boo
 
 const sum = (values: Series) => values.reduce((total, v) => (v === null ? total : (total ?? 0) + v), null);
 
-/** Says when the sums lack a broker's share. */
-function tooLow(h: History): string | undefined {
-  const times = h.times.filter((_, i) => h.unreported?.[i]);
+/** Names the period of the samples at these times. */
+function period(state: string, times: number[]): string | undefined {
   if (!times.length) return undefined;
   const first = (times[0] ?? 0) - stepSeconds,
     last = times.at(-1) ?? 0;
   const part = last - first > times.length * stepSeconds ? "partly " : "";
-  return `${part}incomplete ${clock(first * 1000)}–${clock(last * 1000)}`;
+  return `${part}${state} ${clock(first * 1000)}–${clock(last * 1000)}`;
+}
+
+/** Says when the sums lack a broker's share. */
+const tooLow = (h: History) =>
+  period(
+    "incomplete",
+    h.times.filter((_, i) => h.unreported?.[i]),
+  );
+
+/** Says when this node had no current metadata. Its newest sample may merely be late. */
+function metadataGap({ times, offline, bytesIn }: History): string | undefined {
+  const first = times.findIndex((_, i) => offline[i] !== null || bytesIn[i] !== null);
+  return period(
+    "unknown",
+    times.filter((_, i) => first >= 0 && i > first && i < times.length - 1 && offline[i] === null),
+  );
 }
 
 function Charts({ history: h, view }: { history: History; view: View }) {
-  const { underReplicated, underMinIsr } = view.summary;
+  const { underReplicated, underMinIsr, offline } = view.summary,
+    frozen = view.controller < 0,
+    gap = metadataGap(h);
   const charts = useMemo(() => {
     // A node that started recently has less than the selected range.
     const from = Math.min(
@@ -118,6 +135,9 @@ function Charts({ history: h, view }: { history: History; view: View }) {
       times: h.times.slice(from),
       lines: lines.map((l) => ({ ...l, values: l.values.slice(from), lowerBounds: l.lowerBounds?.slice(from) })),
     });
+    // These end with the numbers that are shown above.
+    const withCurrent = (values: Series, current: number) => [...values, frozen ? null : current],
+      timesWithCurrent = [...h.times.slice(from), (h.times.at(-1) ?? 0) + stepSeconds];
     const brokers = Object.keys(h.leaders).length,
       subset = brokers > linesMax ? `${linesMax} of ${brokers} brokers` : undefined;
     return (
@@ -142,24 +162,34 @@ function Charts({ history: h, view }: { history: History; view: View }) {
           {...chart(line("p50", h.produceP50, "--series-1"), line("p99", h.produceP99, "--series-2"))}
         />
         <Chart
+          title="Offline partitions"
+          hint={gap}
+          stepped
+          format={integer}
+          {...chart(alarm("Without a leader", withCurrent(h.offline, offline), "--bad-solid"))}
+          times={timesWithCurrent}
+        />
+        <Chart
           title="Under-replicated partitions"
+          hint={gap}
           stepped
           format={integer}
           {...chart(
-            alarm("Total", [...h.underReplicated, underReplicated], "--warn-solid"),
-            alarm("Rejecting acks=all", [...h.underMinIsr, underMinIsr], "--bad-solid"),
+            alarm("Total", withCurrent(h.underReplicated, underReplicated), "--warn-solid"),
+            alarm("Rejecting acks=all", withCurrent(h.underMinIsr, underMinIsr), "--bad-solid"),
           )}
-          times={[...h.times.slice(from), (h.times.at(-1) ?? 0) + stepSeconds]} // ends with the numbers that are shown above
+          times={timesWithCurrent}
         />
         <Chart
           title="ISR shrinks and expands"
-          hint="replicas per 5 s; totals"
+          hint={gap ?? "replicas per 5 s; totals"}
+          gaps={!!gap}
           stepped
           format={integer}
           summarize={sum}
           {...chart(alarm("Shrinks", h.isrShrinks, "--warn-solid"), alarm("Expands", h.isrExpands, "--series-1"))}
         />
-        <Chart title="Leaders per broker" hint={subset} stepped format={integer} {...chart(...perBroker(h.leaders))} />
+        <Chart title="Leaders per broker" hint={subset ?? gap} stepped format={integer} {...chart(...perBroker(h.leaders))} />
         <Chart
           title="Replica lag"
           hint={subset ?? (h.lagLowerBound ? "bytes; dashed is a lower bound" : "bytes behind the leaders")}
@@ -169,10 +199,16 @@ function Charts({ history: h, view }: { history: History; view: View }) {
         />
       </div>
     );
-  }, [h, underReplicated, underMinIsr]);
+  }, [h, underReplicated, underMinIsr, offline, frozen, gap]);
   return (
     <>
       <Incomplete missing={h.missing} />
+      {gap && (
+        <Notice tone="unknown">
+          The partition and ISR charts have a gap, because node {view.node} was offline or had no active controller. Another node's
+          console may have that period.
+        </Notice>
+      )}
       {charts}
     </>
   );

@@ -1,5 +1,6 @@
 import { ActionButton } from "../actions/ActionButton";
 import { reassign } from "../actions/forms";
+import { deleteRecords } from "../actions/recordforms";
 import { useConsole } from "../cluster";
 import { Async } from "../components/Async";
 import { RangeChoice, rangeMinutes } from "../components/Chart";
@@ -8,7 +9,7 @@ import { LeadershipLanes, leadershipEvents } from "../components/LeadershipLanes
 import { ReplicaBars } from "../components/ReplicaBars";
 import { TierCard } from "../components/TierCard";
 import { Card, Notice, PageHeader } from "../components/ui";
-import { capitalize, when } from "../format";
+import { sentence, when } from "../format";
 import { underMinRacks } from "../health";
 import { detailedHealth } from "../replicas";
 import { href } from "../router";
@@ -45,6 +46,7 @@ export function PartitionView({ topic, index, query }: { topic: string; index: s
           Browse records
         </a>
         {p && <ActionButton form={reassign(p)} />}
+        {p && <ActionButton form={deleteRecords(topic, p.partition)} kind="danger" />}
       </PageHeader>
       <Async of={detail}>{(p) => <Replication partition={p} query={query} />}</Async>
     </>
@@ -57,7 +59,7 @@ function Replication({ partition: p, query }: { partition: PartitionDetail; quer
   const changes = leadershipEvents(p.timeline).slice(0, 6);
   return (
     <>
-      {p.reason && <Notice tone={p.leader < 0 ? "bad" : "unknown"}>{capitalize(p.reason)}.</Notice>}
+      {p.reason && <Notice tone={p.leader < 0 ? "bad" : "unknown"}>{sentence(p.reason)}.</Notice>}
       {p.leader >= 0 && underMinRacks(p) && (
         <Notice tone="bad">
           The ISR spans fewer racks than min.insync.racks. If a rack is lost, run <code>tidemark racks relax</code>.

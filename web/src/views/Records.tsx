@@ -1,28 +1,31 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { ActionButton } from "../actions/ActionButton";
 import { position } from "../actions/form";
-import { copyRecords } from "../actions/recordforms";
-import { asApiError } from "../api";
-import { download, exportLine } from "../bytes";
+import { copyRecords, copyUnfiltered } from "../actions/recordforms";
+import { asApiError, type Params } from "../api";
 import { useCluster } from "../cluster";
 import { Loading, Warnings } from "../components/Async";
 import { FormatFields } from "../components/FormatFields";
 import { Icon } from "../components/Icon";
-import { completeRecord, Excerpt, RecordDetail, TransactionBadge } from "../components/RecordDetail";
+import { Excerpt, RecordDetail, TransactionBadge } from "../components/RecordDetail";
 import { type Column, Table } from "../components/Table";
 import { Card, Empty, Notice } from "../components/ui";
-import { bytes, capitalize, count, integer, timestamp, visible } from "../format";
+import { bytes, count, integer, sentence, timestamp, visible } from "../format";
 import { formatsOf } from "../formats";
 import { hrefWith, numberParam, setParams } from "../router";
 import { offsetsIn, recordsMax, type SearchRequest, useSearch } from "../search";
 import { zone } from "../timezone";
 import type { KafkaRecord } from "../types";
+import { RecordExport } from "./RecordExport";
 
 interface Props {
   topic: string;
   partitions: number;
   query: URLSearchParams;
 }
+
+const formId = "record-search",
+  typingPauseMs = 300;
 
 export function RecordBrowser(props: Props) {
   const { session } = useCluster();
@@ -37,7 +40,15 @@ export function RecordBrowser(props: Props) {
 }
 
 const columns: Column<KafkaRecord>[] = [
-  { title: "Offset", cell: (r) => <a href={hrefWith({ record: `${r.partition}-${r.offset}` })}>{r.offset}</a> },
+  {
+    title: "Offset",
+    cell: (r) => (
+      <>
+        <a href={hrefWith({ record: `${r.partition}-${r.offset}` })}>{r.offset}</a>
+        <div class="narrow muted small nowrap">Partition {r.partition}</div>
+      </>
+    ),
+  },
   { title: "Partition", wide: true, cell: (r) => r.partition },
   { title: `Timestamp (${zone})`, wide: true, cell: (r) => <span class="muted nowrap">{timestamp(r.timestamp)}</span> },
   { title: "Key", cell: (r) => <Excerpt of={r.key} /> },
@@ -78,6 +89,15 @@ function Browser({ topic, partitions, query }: Props) {
     left = offsetsIn(search.remaining);
   const [, partition, offset] = /^(\d+)-(\d+)$/.exec(query.get("record") ?? "") ?? [];
   const restart = () => setRevision(revision + 1);
+  const narrowed = filtered || !!request.partitions || !["earliest", "latest"].includes(request.from.at),
+    whole = !tail && search.complete && !search.omitted && search.found === records.length;
+  // The form starts anew from a changed URL, unless the change was typed into it: it would lose the focus.
+  const requestKey = JSON.stringify(request),
+    typedHash = useRef(""),
+    formKey = useRef(requestKey);
+  useMemo(() => {
+    if (location.hash !== typedHash.current) formKey.current = `${requestKey} ${Date.now()}`;
+  }, [requestKey]);
   const progress = () => {
     if (tail) return `${running ? "Live" : "Paused"}${search.skipped ? ` · skipped ${count(search.skipped, "offset")} to keep up` : ""}`;
     if (!search.complete && !left) return running ? "Searching…" : "Nothing searched";
@@ -90,7 +110,14 @@ function Browser({ topic, partitions, query }: Props) {
   };
   return (
     <Card flush>
-      <SearchForm key={JSON.stringify(request)} request={request} partitions={partitions} query={query} onSubmit={restart} />
+      <SearchForm
+        key={formKey.current}
+        request={request}
+        partitions={partitions}
+        query={query}
+        onSubmit={restart}
+        onTyped={() => (typedHash.current = location.hash)}
+      />
       <div class="results spread">
         <span class={running ? "muted running" : "muted"}>
           {records.length === recordsMax ? "The last " : ""}
@@ -104,16 +131,16 @@ function Browser({ topic, partitions, query }: Props) {
             </button>
           )}
           {!(tail && running) && (
-            <button onClick={() => (tail ? restart() : setParams({ tail: true, from: undefined }))}>
+            <button type="submit" form={formId} name="tail" formnovalidate>
               <Icon name="play" />
               Live tail
             </button>
           )}
-          <ActionButton form={copyRecords(topic)} />
-          <Export topic={topic} records={records} />
+          <ActionButton form={narrowed ? copyUnfiltered(topic) : copyRecords(topic)} />
+          <RecordExport key={requestKey} request={request} listed={records} whole={whole} />
         </div>
       </div>
-      {error && <Notice tone="bad">{visible(capitalize(error.message))}.</Notice>}
+      {error && <Notice tone="bad">{visible(sentence(error.message))}.</Notice>}
       <Warnings list={search.warning ? [search.warning] : []} />
       {!!search.unstable && (
         <Notice tone="info">An open transaction hides the last {count(search.unstable, "offset")} from read_committed consumers.</Notice>
@@ -121,7 +148,7 @@ function Browser({ topic, partitions, query }: Props) {
       {search.undecoded > 0 && (
         <Notice tone="warn">
           The filter skipped {count(search.undecoded, "record")} that could not be decoded.{" "}
-          {visible(capitalize(search.undecodedReason ?? ""))}.
+          {visible(sentence(search.undecodedReason ?? ""))}.
         </Notice>
       )}
       <div class="records">
@@ -147,42 +174,67 @@ function Browser({ topic, partitions, query }: Props) {
 /** The value of a datetime-local input. */
 const localTime = (iso?: string) => (iso ? timestamp(Date.parse(iso)).slice(0, 19).replace(" ", "T") : "");
 
-function SearchForm({ request, partitions, query, onSubmit }: Omit<Props, "topic"> & { request: SearchRequest; onSubmit: () => void }) {
+/** The URL parameters that select records, apart from the start. */
+function selectionOf(form: HTMLFormElement) {
+  const data = new FormData(form),
+    text = (name: string) => String(data.get(name) ?? "");
+  return {
+    partition: text("partition"),
+    contains: text("filter"),
+    where: text("where"),
+    key: text("key").replace("auto", ""),
+    value: text("value").replace("auto", ""),
+    keyMessage: text("keyMessage").trim(),
+    valueMessage: text("valueMessage").trim(),
+    committed: data.has("committed"),
+  };
+}
+
+interface FormProps extends Omit<Props, "topic"> {
+  request: SearchRequest;
+  /** Called if submitting has not changed the URL. */
+  onSubmit: () => void;
+  /** Called after typing has changed the URL of a live tail. */
+  onTyped: () => void;
+}
+
+function SearchForm({ request, partitions, query, onSubmit, onTyped }: FormProps) {
   const [from, setFrom] = useState(request.from.at);
-  const submit = (e: Event) => {
+  const typing = useRef(0);
+  useEffect(() => () => clearTimeout(typing.current), []);
+  const apply = (params: Params) => {
+    const before = location.hash;
+    clearTimeout(typing.current);
+    setParams(params);
+    if (location.hash === before) onSubmit();
+  };
+  // A live tail keeps adding records, so it must follow the filter that is shown.
+  const retail = (form: HTMLFormElement) => {
+    clearTimeout(typing.current);
+    typing.current = window.setTimeout(() => {
+      setParams(selectionOf(form));
+      onTyped();
+    }, typingPauseMs);
+  };
+  const submit = (e: SubmitEvent) => {
     e.preventDefault();
-    const data = new FormData(e.currentTarget as HTMLFormElement),
-      text = (name: string) => String(data.get(name) ?? "");
+    const form = e.currentTarget as HTMLFormElement,
+      text = (name: string) => String(new FormData(form).get(name) ?? "");
+    if (e.submitter?.getAttribute("name") === "tail") return apply({ ...selectionOf(form), tail: true, from: undefined });
     let start;
     try {
       start = position(from, text("offset"), text("time"));
     } catch (error) {
-      const input = (e.currentTarget as HTMLFormElement).elements.namedItem(from) as HTMLInputElement;
-      input.setCustomValidity(`${capitalize(asApiError(error).message)}.`);
+      const input = form.elements.namedItem(from) as HTMLInputElement;
+      input.setCustomValidity(`${sentence(asApiError(error).message)}.`);
       input.reportValidity();
       input.addEventListener("input", () => input.setCustomValidity(""), { once: true });
       return;
     }
-    const { offset, time } = start;
-    const before = location.hash;
-    setParams({
-      from,
-      offset,
-      time,
-      partition: text("partition"),
-      contains: text("filter"),
-      where: text("where"),
-      key: text("key").replace("auto", ""),
-      value: text("value").replace("auto", ""),
-      keyMessage: text("keyMessage").trim(),
-      valueMessage: text("valueMessage").trim(),
-      committed: data.has("committed"),
-      tail: false,
-    });
-    if (location.hash === before) onSubmit();
+    apply({ from, offset: start.offset, time: start.time, ...selectionOf(form), tail: false });
   };
   return (
-    <form class="record-form" onSubmit={submit}>
+    <form id={formId} class="record-form" onSubmit={submit} onInput={(e) => query.has("tail") && retail(e.currentTarget)}>
       <div class="field">
         <label for="from">Start at</label>
         <select id="from" value={from} onInput={(e) => setFrom(e.currentTarget.value)}>
@@ -240,62 +292,5 @@ function SearchForm({ request, partitions, query, onSubmit }: Omit<Props, "topic
         Search
       </button>
     </form>
-  );
-}
-
-const exportBytesMax = 256 << 20;
-
-/**
- * Saves the listed records as JSON lines, loading those that are truncated in the list. Producing the file would
- * commit the records of aborted and open transactions, so it has them only on request.
- */
-function Export({ topic, records: listed }: { topic: string; records: KafkaRecord[] }) {
-  const [uncommitted, setUncommitted] = useState(false);
-  const committed = listed.filter((r) => (r.transaction ?? "committed") === "committed"),
-    records = uncommitted ? listed : committed;
-  const [done, setDone] = useState<number>();
-  const [error, setError] = useState("");
-  const abort = useRef(new AbortController());
-  useEffect(() => () => abort.current.abort(), []);
-  const start = async () => {
-    const { signal } = (abort.current = new AbortController()),
-      lines: string[] = [];
-    setError("");
-    try {
-      if (records.reduce((size, r) => size + (r.key?.size ?? 0) + (r.value?.size ?? 0), 0) > exportBytesMax) {
-        throw new Error("the records exceed 256 MiB; use tidemark consume");
-      }
-      for (const r of [...records].sort((a, b) => a.partition - b.partition || a.offset - b.offset)) {
-        if (r.truncated) setDone(lines.length);
-        lines.push(exportLine(topic, await completeRecord(topic, r, signal)));
-      }
-      download(`${topic.slice(0, 200)}.jsonl`, lines);
-    } catch (e) {
-      if (!signal.aborted) setError(`Cannot export: ${asApiError(e).message}.`);
-    }
-    setDone(undefined);
-  };
-  return (
-    <>
-      {error && (
-        <span class="bad" role="alert">
-          {error}
-        </span>
-      )}
-      {committed.length < listed.length && (
-        <label class="check">
-          <input type="checkbox" checked={uncommitted} onChange={(e) => setUncommitted(e.currentTarget.checked)} />
-          Also export {count(listed.length - committed.length, "aborted or uncommitted record")}
-        </label>
-      )}
-      {done === undefined ? (
-        <button disabled={!records.length} onClick={() => void start()}>
-          <Icon name="download" />
-          Export
-        </button>
-      ) : (
-        <button onClick={() => abort.current.abort()}>Cancel the export ({done} done)</button>
-      )}
-    </>
   );
 }

@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { apiEvents, asApiError, post } from "../api";
 import { Notice } from "../components/ui";
-import { capitalize } from "../format";
+import { sentence } from "../format";
 import type { Session } from "../types";
 
 const certificateBytesMax = 1 << 20;
@@ -31,7 +31,7 @@ export function SignIn({ session }: { session: Session }) {
     e.preventDefault();
     setBusy(true);
     signIn(new FormData(e.currentTarget as HTMLFormElement))
-      .catch((e: unknown) => setError(capitalize(asApiError(e).message)))
+      .catch((e: unknown) => setError(sentence(asApiError(e).message)))
       .finally(() => setBusy(false));
   };
   return (

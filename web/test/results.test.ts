@@ -1,0 +1,239 @@
+// The console gives the whole result, or says that it does not. TestConsoleResultsInABrowser has filled the nodes.
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { after, test } from "node:test";
+import type { Preview } from "../src/types";
+import { desktop, env, launch, phone, Tab } from "./browser";
+
+const browser = await launch();
+after(() => browser.close());
+
+function scenario(name: string, steps: (tab: Tab) => Promise<void>, options = desktop, url = env("CONSOLE_URL")) {
+  void test(name, async () => {
+    const tab = await Tab.open(browser, url, options);
+    try {
+      await steps(tab);
+    } finally {
+      if (process.env.PICTURES) await tab.page.screenshot({ path: `${process.env.PICTURES}/results-${name.replace(/\W+/g, "-")}.png` });
+      await tab.close();
+    }
+  });
+}
+
+interface Line {
+  offset: number;
+  value: string;
+  headerList: { key: string; value: string }[];
+}
+
+async function downloaded(tab: Tab, button: string): Promise<Line[]> {
+  const [download] = await Promise.all([tab.page.waitForEvent("download"), tab.click(button)]);
+  const lines = (await readFile(await download.path())).toString().trim().split("\n");
+  return lines.map((line) => JSON.parse(line) as Line);
+}
+
+/** Previews and applies an action as another user. */
+async function actElsewhere(action: string, request: object) {
+  const post = async (path: string, body: object) => {
+    const headers = { "X-Tidemark-Console": "1" };
+    const response = await fetch(`${env("CONSOLE_URL")}v1/console/${path}`, { method: "POST", headers, body: JSON.stringify(body) });
+    assert(response.ok, await response.clone().text());
+    return (await response.json()) as Preview;
+  };
+  await post("apply", { id: (await post(`preview/${action}`, request)).id });
+}
+
+async function previewFails(tab: Tab, reason: string | RegExp) {
+  await tab.click("Preview");
+  await tab.waitFor(tab.page.getByRole("alert").filter({ hasText: reason }));
+}
+
+scenario("headers are whole, or marked and downloadable", async (tab) => {
+  await tab.visit("topics/headers/records?record=0-0", `${"t".repeat(400)}end`, `${"00 ".repeat(60)}ff`);
+  await tab.visit("topics/headers/records?record=0-1", /without the last [\d,]+ headers/);
+  await tab.audit();
+  const [record] = await downloaded(tab, "Download the record with all headers");
+  assert.equal(record?.headerList.length, 100);
+});
+
+scenario("an export states its count, and can have all that match", async (tab) => {
+  await tab.visit("topics/orders/records", "50 records ·");
+  await tab.click("Export");
+  await tab.sees("more may match");
+  await tab.audit();
+  assert.equal((await downloaded(tab, "Export the 50 listed records")).length, 50);
+  await tab.click("Export");
+  const all = await downloaded(tab, "Export all that match");
+  assert.deepEqual(
+    all.map((line) => line.offset),
+    [...Array(120).keys()],
+  );
+  await tab.sees("Exported 120 records.");
+
+  await tab.visit("topics/orders/records?contains=even", "50 records ·", "order-118");
+  await tab.click("Export");
+  assert.equal((await downloaded(tab, "Export all that match")).length, 60);
+});
+
+scenario("a copy says that it ignores the filter", async (tab) => {
+  await tab.visit("topics/orders/records?contains=order-7", "11 records ·");
+  await tab.click("Copy records");
+  await tab.field("Target topic").fill("typed");
+  await tab.click("Preview");
+  await tab.sees("in 120 offsets", "The copy ignores the filters");
+});
+
+scenario("a partition that was added behind a stopped group shows, and is reset", async (tab) => {
+  await actElsewhere("add-partitions", { topic: "grown", count: 2 });
+  await tab.visit("topics/grown");
+  await tab.waitFor(tab.row("grown-1", "In sync"));
+  await actElsewhere("produce", { topic: "grown", partition: 1, value: "unread" });
+  await tab.visit("groups/stopped", "no committed offset for 1 partition", "≥ 0");
+  await tab.waitFor(tab.row("grown-1", "No committed offset"));
+  await tab.click("Reset offsets");
+  await tab.field("Reset to").selectOption("shift");
+  await tab.field("Records; negative rewinds").fill("-1");
+  await tab.click("Preview");
+  await tab.sees("without a committed offset: grown-1");
+  await tab.click("Back");
+  await tab.field("Reset to").selectOption("earliest");
+  await tab.previewAndApply("--to earliest", "Reset 2 offsets");
+  await tab.gone("No committed offset");
+});
+
+scenario("a running change cannot be dismissed, and its failure shows", async (tab) => {
+  let release = () => {};
+  const released = new Promise<void>((resolve) => (release = resolve));
+  await tab.page.route("**/apply", async (route) => {
+    await released;
+    await route.continue();
+  });
+  await tab.visit("topics", "orders");
+  await tab.click("Create topic");
+  await tab.field("Name").fill("raced");
+  await tab.click("Preview");
+  await tab.click("Apply");
+  await tab.sees("cannot be cancelled");
+  for (const name of ["Back", "Close"]) assert(await tab.page.getByRole("button", { name, exact: true }).isDisabled());
+  for (let i = 0; i < 3; i++) await tab.page.keyboard.press("Escape");
+  await tab.visit("groups", "cannot be cancelled");
+  await actElsewhere("create-topic", { topic: "raced" });
+  release();
+  await tab.waitFor(tab.page.getByRole("dialog").getByText(/already exists/));
+  await tab.click("Cancel");
+  await tab.waitFor(tab.page.getByRole("dialog"), "detached");
+});
+
+scenario("headers are produced as typed", async (tab) => {
+  await tab.visit("topics/typed/records");
+  await tab.click("Produce record");
+  await tab.field("Headers, one name=value per line").fill("z=1\n#a= 2\nz=3=4");
+  await tab.previewAndApply("tidemark produce typed", "Produced offset 0");
+  await tab.sees("1 record ·");
+  const [record] = await downloaded(tab, "Export");
+  assert.deepEqual(
+    record?.headerList.map((h) => `${h.key}:${h.value}`),
+    ["z:1", "#a: 2", "z:3=4"],
+  );
+});
+
+scenario("a stale preview is shown again instead of applied", async (tab) => {
+  await tab.visit("topics/typed/configs?search=retention.ms");
+  await tab.click("Edit retention.ms");
+  await tab.field("Value").fill("700000000");
+  await tab.click("Preview");
+  await tab.sees("Equivalent command");
+  await actElsewhere("alter-configs", { topic: "typed", configs: { "retention.ms": "900000000" } });
+  await tab.sees("900000000"); // behind the dialog
+  await tab.click("Apply");
+  await tab.sees("has changed since the preview", "can permanently delete records");
+  await tab.waitFor(tab.row("900000000", "700000000"));
+  await tab.apply("retention.ms=700000000", "Changed 1 config");
+});
+
+scenario("a config takes a unit", async (tab) => {
+  await tab.visit("topics/grown/configs?search=retention.ms");
+  await tab.click("Edit retention.ms");
+  await tab.field("Value").fill("8d");
+  await tab.click("Preview");
+  await tab.apply("retention.ms=691200000", "Changed 1 config");
+});
+
+scenario("a live tail follows the filter that is shown", async (tab) => {
+  await tab.visit("topics/orders/records", "order-119");
+  await tab.field("Filter").fill("odd");
+  await tab.click("Live tail");
+  await tab.sees("· Live", "order-119");
+  await tab.gone("order-118");
+  await tab.field("Filter").fill("eve");
+  await tab.sees("order-118", "· Live");
+  await tab.gone("order-119");
+  await tab.page.keyboard.type("n order-116"); // the field has kept the focus
+  await tab.sees("1 record · Live");
+});
+
+scenario("a preview gives the reason for which a record would be rejected", async (tab) => {
+  await tab.visit("topics/table");
+  await tab.click("Produce record");
+  await previewFails(tab, "Topic table is compacted, so a record requires a key");
+  await tab.field("Key").fill("k");
+  await tab.field("Value").fill("v".repeat(2000));
+  await previewFails(tab, "exceeds max.message.bytes=1000");
+});
+
+scenario("records are deleted up to an offset, and errors keep the case of names", async (tab) => {
+  await tab.visit("topics/expiring/partitions/0");
+  await tab.click("Delete records");
+  await tab.field("Delete before offset").fill("4");
+  await previewFails(tab, "beyond the high watermark 3");
+  await tab.field("Delete before offset").fill("2");
+  await tab.click("Preview");
+  await tab.field("Type the name to confirm").fill("expiring-0");
+  await tab.apply("--delete-records-before 2 --partition 0", "Deleted the records of expiring-0 before offset 2.");
+  await tab.visit("topics/expiring/records", "1 record ·", "kept");
+  await tab.visit("topics/expiring/records?record=0-1", /^expiring-0 has no record/);
+});
+
+scenario(
+  "a phone shows the offset and the partition",
+  async (tab) => {
+    await tab.visit("topics/orders/records", "order-119");
+    await tab.waitFor(tab.row("order-119").getByText("Partition 0"));
+    const link = tab.page.getByRole("link", { name: "119", exact: true });
+    await link.scrollIntoViewIfNeeded();
+    const box = await link.boundingBox();
+    assert(box && box.x >= 0 && box.width > 15, JSON.stringify(box));
+    await tab.audit();
+  },
+  phone,
+);
+
+scenario(
+  "a client certificate signs in, and an ACL that matches nobody is rejected",
+  async (tab) => {
+    const signIn = async (file: string) => {
+      await tab.field("Client certificate and private key (one PEM file)").setInputFiles(env(file));
+      await tab.click("Sign in");
+    };
+    await tab.visit("sign-in");
+    await signIn("UNTRUSTED_CERTIFICATE");
+    await tab.sees("rejected the client certificate");
+    await signIn("CERTIFICATE");
+    await tab.sees("User:dave");
+
+    await tab.visit("security/acls");
+    await tab.click("Create ACL");
+    await tab.field("Resource name").fill("orders");
+    for (const [principal, host, reason] of [
+      ["user:Erin", "*", /case-sensitive; use User:Erin/],
+      ["Usr:Erin", "*", /no client has the principal type "Usr"/],
+      ["User:Erin", "app.example", /expected an IP address/],
+    ] as const) {
+      await tab.field("Principal").fill(principal);
+      await tab.field("Host").fill(host);
+      await previewFails(tab, reason);
+    }
+  },
+  desktop,
+  env("MUTUAL_TLS_URL"),
+);
