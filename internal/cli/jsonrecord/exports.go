@@ -22,6 +22,15 @@ type Options struct{ EncodeKey, EncodeValue bool }
 // Read parses a record of this package's format, or of another tool's export. The warnings name what is
 // ignored or may be misread.
 func Read(line []byte, o Options) (r *kgo.Record, warnings []string, err error) {
+	if o == (Options{}) {
+		if r, ok := readRegular(line); ok {
+			return r, nil, nil
+		}
+	}
+	return readAny(line, o)
+}
+
+func readAny(line []byte, o Options) (r *kgo.Record, warnings []string, err error) {
 	if isConsoleLine(line) {
 		return parseConsoleLine(string(line))
 	}

@@ -240,6 +240,7 @@ func runConsume(ctx context.Context, env command.Env, topic string, f consumeFla
 
 // stream prints records until a limit or a signal, and returns their number.
 func (f consumeFlags) stream(ctx context.Context, env command.Env, opts []kgo.Opt, topic string, until *bounds) (int, error) {
+	defer addBallast()()
 	cl, err := f.reader(opts, topic, until)
 	if err != nil {
 		return 0, err

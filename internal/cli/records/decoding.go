@@ -32,13 +32,14 @@ func (f *decodeFlags) add(c *cobra.Command) {
 
 // decoding converts and filters the records that consume prints.
 type decoding struct {
-	env      command.Env
-	codec    *serde.Codec
-	filter   serde.Filter
-	decoders [2]*serde.Decoder // in the order of parts
-	shown    [2]bool           // printed decoded
-	reported map[string]bool
-	failed   int // records
+	env        command.Env
+	codec      *serde.Codec
+	filter     serde.Filter
+	decoders   [2]*serde.Decoder // in the order of parts
+	prefilters [2]*serde.Prefilter
+	shown      [2]bool // printed decoded
+	reported   map[string]bool
+	failed     int // records
 }
 
 // open returns nil if no flag asks for decoding.
@@ -75,12 +76,16 @@ func (f decodeFlags) open(ctx context.Context, env command.Env, conn *client.Fla
 		if d.shown[i] = !d.decoders[i].IsRaw(); !d.shown[i] && d.filter.Uses(part) {
 			d.decoders[i], _ = d.codec.NewDecoder(ctx, topic, part, serde.Choice{Format: string(serde.Auto)}) // always valid
 		}
+		d.prefilters[i] = d.filter.Prefilter(d.decoders[i])
 	}
 	return d, nil
 }
 
 // print writes a record unless the filter excludes it. What cannot be decoded is printed as without decoding.
 func (d *decoding) print(ctx context.Context, w io.Writer, f consumeFlags, r *kgo.Record) (printed bool, err error) {
+	if d.prefilters[0].Excludes(r.Key, r.Value) || d.prefilters[1].Excludes(r.Key, r.Value) {
+		return false, nil
+	}
 	var decoded [2]serde.Decoded
 	failed := false
 	for i, part := range parts {

@@ -34,7 +34,11 @@ type printer struct {
 }
 
 func newPrinter(env command.Env, cl *kgo.Client, topic string, f consumeFlags, until *bounds) *printer {
-	return &printer{f: f, env: env, cl: cl, topic: topic, out: bufio.NewWriter(env.Out), until: until,
+	size := 64 << 10
+	if f.shareGroup != "" { // locks are renewed between writes, so each must be short
+		size = 4 << 10
+	}
+	return &printer{f: f, env: env, cl: cl, topic: topic, out: bufio.NewWriterSize(env.Out, size), until: until,
 		since: time.Now(), idleTimeout: client.StallTimeout}
 }
 
@@ -161,12 +165,14 @@ func (p *printer) print(ctx context.Context, fetches kgo.Fetches) error {
 		} else {
 			p.skipped++
 		}
-		printed = append(printed, r)
+		if p.f.commits() {
+			printed = append(printed, r)
+		}
 		if p.until != nil {
 			p.until.advance(r)
 		}
 	}
-	if err := p.out.Flush(); err != nil || !p.f.commits() || len(printed) == 0 {
+	if err := p.out.Flush(); err != nil || len(printed) == 0 {
 		return err
 	}
 	ctx, cancel := command.Outlive(ctx, time.Second)

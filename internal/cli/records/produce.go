@@ -105,6 +105,7 @@ func runProduce(ctx context.Context, env command.Env, topic string, f produceFla
 }
 
 func produce(ctx context.Context, env command.Env, topic string, f produceFlags, opts []kgo.Opt) error {
+	defer addBallast()()
 	s := newDelivery(env, topic)
 	opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(s.partitioner()),
 		kgo.ProducerBatchMaxBytesFn(s.batchMax), kgo.WithHooks(&s.throttle))
@@ -135,7 +136,7 @@ func produce(ctx context.Context, env command.Env, topic string, f produceFlags,
 	}
 	s.expiry = expiryCheck{env: env, admin: ops.NewAdmin(cl), topic: topic, exists: known[topic] > 0, connectionFlags: f.ConnectionFlags()}
 	watching := s.watch(func(ctx context.Context) string { return s.waitReason(ctx, &f.Flags) })
-	err = s.sendAll(ctx, cl, input.NewLineReader(env.In, f.raw), f)
+	err = s.sendAll(ctx, cl, input.NewLineReader(input.Interruptible(ctx, env.In), f.raw), f)
 	watching()
 	if f.console == nil {
 		s.printRejections(ctx, &f.Flags, cl)
@@ -151,12 +152,7 @@ func produce(ctx context.Context, env command.Env, topic string, f produceFlags,
 // sendAll hands every line to the client and waits until all is stored or, after a
 // signal, until it is known what is.
 func (s *delivery) sendAll(ctx context.Context, cl *kgo.Client, in *input.LineReader, f produceFlags) error {
-	type line struct {
-		text []byte
-		n    int
-		err  error
-	}
-	lines, next := make(chan line), jsonrecord.NewReader(in).Next
+	next := jsonrecord.NewReader(in).Next
 	if !f.json && !f.raw && f.encoding.takesJSON() {
 		next = func() ([]byte, int, error) { return nextIndented(in, f.keySeparator) }
 	} else if !f.json {
@@ -165,52 +161,33 @@ func (s *delivery) sendAll(ctx context.Context, cl *kgo.Client, in *input.LineRe
 			return text, in.N, err
 		}
 	}
-	go func() { // a read from a terminal or a pipe can't be interrupted
-		for {
-			text, n, err := next()
-			select {
-			case lines <- line{text, n, err}:
-			case <-ctx.Done():
-				return
-			}
-			if err != nil && !errors.Is(err, input.ErrLineTooLong) {
-				return
-			}
-		}
-	}()
 	for last := 0; ; {
-		select {
-		case <-ctx.Done():
+		text, n, err := next()
+		switch {
+		case ctx.Err() != nil:
 			return s.abort(cl, last)
-		case l := <-lines:
-			switch {
-			case errors.Is(l.err, io.EOF):
-				if cl.Flush(ctx) != nil {
-					return s.abort(cl, last)
-				}
-				return nil
-			case l.err != nil && !errors.Is(l.err, input.ErrLineTooLong):
-				_ = cl.Flush(ctx) // what was read before is good
-				return fmt.Errorf("reading the input after line %d: %w", l.n, l.err)
+		case err == nil && f.console != nil:
+			if err := f.console.sendLine(ctx, cl, s, text, n); err != nil {
+				return err
 			}
-			last = l.n
-			if f.console != nil && l.err == nil {
-				if err := f.console.sendLine(ctx, cl, s, l.text, l.n); err != nil {
-					return err
-				}
-				continue
+		case err == nil:
+			err = s.sendLine(ctx, cl, &f, text, n)
+		case errors.Is(err, io.EOF):
+			if cl.Flush(ctx) != nil {
+				return s.abort(cl, last)
 			}
-			if l.err == nil {
-				l.err = s.sendLine(ctx, cl, f, l.text, l.n)
-			}
-			if l.err != nil {
-				s.reject(l.n, l.err)
-			}
+			return nil
+		case !errors.Is(err, input.ErrLineTooLong):
+			_ = cl.Flush(ctx) // what was read before is good
+			return fmt.Errorf("reading the input after line %d: %w", n, err)
+		}
+		if last = n; err != nil {
+			s.reject(n, err)
 		}
 	}
 }
 
-func (s *delivery) sendLine(ctx context.Context, cl *kgo.Client, f produceFlags, text []byte, line int) error {
+func (s *delivery) sendLine(ctx context.Context, cl *kgo.Client, f *produceFlags, text []byte, line int) error {
 	r, warnings, err := f.record(text)
 	if err != nil || r == nil {
 		return err
@@ -243,7 +220,7 @@ func (s *delivery) abort(cl *kgo.Client, last int) error {
 const abortWait = time.Second
 
 // record parses a line into a record, or returns nil if the line has none.
-func (f produceFlags) record(line []byte) (r *kgo.Record, warnings []string, err error) {
+func (f *produceFlags) record(line []byte) (r *kgo.Record, warnings []string, err error) {
 	switch {
 	case (f.json || f.encoding.value != nil) && len(bytes.TrimSpace(line)) == 0:
 		return nil, nil, nil

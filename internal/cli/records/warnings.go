@@ -37,7 +37,7 @@ func warnNegativePartition(env command.Env, partition int32) {
 }
 
 // warnJSON reports each kind of suspicious input once, at its first line.
-func (s *delivery) warnJSON(f produceFlags, r *kgo.Record, warnings []string, line int) {
+func (s *delivery) warnJSON(f *produceFlags, r *kgo.Record, warnings []string, line int) {
 	if f.partition >= 0 && r.Partition != f.partition {
 		warnings = append(warnings, `the "partition" field overrides --partition`)
 	}
