@@ -4,6 +4,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -31,6 +32,8 @@ type memNode struct {
 	data   []byte // file: what readers see
 	synced []byte // file: what survives any crash
 	same   int64  // file: data and synced are equal below this position
+	// changedEnd: they are equal from here on too. It is math.MaxInt64 once their lengths may differ.
+	changedEnd int64
 
 	dir     bool
 	entries map[string]*memNode // directory: what readers see
@@ -129,7 +132,7 @@ func (m *Mem) open(name string, create, empty bool) (File, error) {
 	case n.dir:
 		return nil, pathError("open", name, fs.ErrInvalid)
 	case empty:
-		n.data, n.same, n.mod = nil, 0, m.now()
+		n.data, n.same, n.changedEnd, n.mod = nil, 0, math.MaxInt64, m.now()
 	}
 	return &memFile{m: m, n: n, name: name}, nil
 }
@@ -364,12 +367,15 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.m.mu.Unlock()
 	f.n.resize(max(off+int64(len(p)), int64(len(f.n.data))))
 	f.n.mod = f.m.now()
-	f.n.same = min(f.n.same, off)
+	f.n.same, f.n.changedEnd = min(f.n.same, off), max(f.n.changedEnd, off+int64(len(p)))
 	return copy(f.n.data[off:], p), nil
 }
 
 // resize sets the length; what lies beyond the old one is zero.
 func (n *memNode) resize(size int64) {
+	if size != int64(len(n.data)) {
+		n.changedEnd = math.MaxInt64
+	}
 	if have := int64(len(n.data)); size > have {
 		n.data = slices.Grow(n.data, int(size-have))[:size]
 		clear(n.data[have:])
@@ -401,8 +407,13 @@ func (f *memFile) Sync() error {
 		return err
 	}
 	defer f.m.mu.Unlock()
-	f.n.synced = append(f.n.synced[:f.n.same], f.n.data[f.n.same:]...)
-	f.n.same = int64(len(f.n.data))
+	n := f.n
+	if n.changedEnd < int64(len(n.data)) { // an overwrite must not cost as much as the rest of the file
+		copy(n.synced[n.same:], n.data[n.same:max(n.same, n.changedEnd)])
+	} else {
+		n.synced = append(n.synced[:n.same], n.data[n.same:]...)
+	}
+	n.same, n.changedEnd = int64(len(n.data)), 0
 	return nil
 }
 

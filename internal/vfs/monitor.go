@@ -24,7 +24,8 @@ const (
 	opSync
 	opStatfs
 	opWriteBack
-	opWait // of a Reserve, for space
+	opRound // a sync of the write-ahead log, which is also timed as opSync
+	opWait  // of a Reserve, for space
 	opKinds
 )
 
@@ -79,7 +80,7 @@ func (m *Monitor) Activity() []DirActivity {
 		out[i] = DirActivity{Path: d.path, Reads: m.stats(d, opRead), Writes: m.stats(d, opWrite), Syncs: m.stats(d, opSync),
 			Waiting: m.stats(d, opWait).Oldest}
 		// Appends wait for statfs, but one that completes is no progress: it does on a frozen file system.
-		out[i].Writes.Oldest = max(out[i].Writes.Oldest, m.stats(d, opStatfs).Oldest)
+		out[i].Writes.Oldest = max(out[i].Writes.Oldest, m.stats(d, opStatfs).Oldest, m.stats(d, opRound).Oldest)
 		// Syncs wait for write-back, whose many short steps would distort their mean.
 		out[i].Syncs.Oldest = max(out[i].Syncs.Oldest, m.stats(d, opWriteBack).Oldest)
 	}

@@ -1,5 +1,14 @@
 package vfs
 
+import (
+	"path/filepath"
+	"strings"
+)
+
+// WALPrefix begins the names of a log directory's write-ahead log. Its syncs are small, and every acknowledgement waits
+// for them, so a Monitor holds them to the limits of a write.
+const WALPrefix = "tidemark.wal."
+
 // Open implements FS; so do the methods below.
 func (m *Monitor) Open(name string) (File, error) { return m.open(name, opRead, m.FS.Open) }
 
@@ -18,7 +27,7 @@ func (m *Monitor) open(name string, kind opKind, open func(string) (File, error)
 	if err != nil || d == nil {
 		return f, err
 	}
-	return &monitoredFile{File: f, m: m, dir: d, hint: hint}, nil
+	return &monitoredFile{File: f, m: m, dir: d, hint: hint, isWAL: strings.HasPrefix(filepath.Base(name), WALPrefix)}, nil
 }
 
 func (m *Monitor) beginAt(name string, kind opKind) *opSlot { return m.begin(m.dirOf(name), kind, 0) }
@@ -67,9 +76,10 @@ func (m *Monitor) SyncDir(dir string) error {
 
 type monitoredFile struct {
 	File
-	m    *Monitor
-	dir  *monitoredDir
-	hint uint32
+	m     *Monitor
+	dir   *monitoredDir
+	hint  uint32
+	isWAL bool
 }
 
 // ReadAt implements File.
@@ -94,6 +104,9 @@ func (f *monitoredFile) Truncate(n int64) error {
 
 // Sync implements File.
 func (f *monitoredFile) Sync() error {
+	if f.isWAL {
+		defer f.m.end(f.m.begin(f.dir, opRound, f.hint))
+	}
 	defer f.m.end(f.m.begin(f.dir, opSync, f.hint))
 	return f.File.Sync()
 }
