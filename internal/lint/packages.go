@@ -11,7 +11,8 @@ type subject struct {
 // subjects lists every internal package; one that is missing here is a violation. internal/README.md is generated from it.
 var subjects = []subject{
 	{"Storage", "Logs in Kafka's format, and the directories that hold them", map[string]int{
-		"record": 0, "trustedtime": 1, "commitlog": 2, "lostfound": 2, "vfs": 2, "clockwatch": 3, "logdir": 3, "stray": 3,
+		"record": 0, "trustedtime": 1, "commitlog": 2, "lostfound": 2, "vfs": 2, "wal": 2,
+		"clockwatch": 3, "logdir": 3, "stray": 3,
 	}},
 	{"Tiered storage", "Closed segments in an object store", map[string]int{
 		"tier": 1, "objstore": 2, "tier/layout": 2, "tier/inventory": 3, "tier/remotelog": 3,

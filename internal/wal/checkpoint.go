@@ -1,0 +1,128 @@
+package wal
+
+import (
+	"slices"
+	"time"
+)
+
+// syncGroup is how many segments a checkpoint writes back together. One commit of the file system's journal then covers them.
+const syncGroup = 16
+
+// Status is what the next Seal, Checkpoint or Shrink has to do.
+type Status struct {
+	Sealed    bool      // a file waits for its checkpoint
+	Since     time.Time // of the oldest entry in the active file; zero if it has none
+	Allocated bool      // the files are longer than their headers
+}
+
+// Status waits for a running round. Do not call it during a Checkpoint.
+func (w *WAL) Status() (s Status) {
+	w.checkpointing.Lock()
+	defer w.checkpointing.Unlock()
+	w.lockWriting()
+	defer w.unlockWriting()
+	if w.active == nil || w.failure() != nil {
+		return s
+	}
+	spare, sealed := w.others()
+	if w.active.inUse() {
+		s.Since = w.active.since
+	}
+	s.Sealed = sealed != nil
+	s.Allocated = s.Sealed || w.active.size > blockBytes || spare.size > blockBytes
+	return s
+}
+
+// Fill is the used fraction of the active file. Safe for concurrent use.
+func (w *WAL) Fill() float64 { return float64(w.used.Load()) / float64(w.o.FileBytes) }
+
+// Seal ends the use of the active file, if it has entries and the other file is spare.
+func (w *WAL) Seal() {
+	w.lockWriting()
+	defer w.unlockWriting()
+	if w.active != nil {
+		w.sealActive()
+	}
+}
+
+func (w *WAL) sealActive() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.mu.spare == nil || !w.active.inUse() {
+		return
+	}
+	w.previousEnd = w.active.end
+	w.mu.sealed, w.active, w.mu.spare = w.active, w.mu.spare, nil
+	w.used.Store(0)
+	w.changed()
+}
+
+// Checkpoint syncs the segments that have entries in the sealed file, and then discards the entries. pace, which may be nil,
+// is called with the completed fraction before each group of syncs. If it returns false, the file stays sealed. An error is final.
+func (w *WAL) Checkpoint(pace func(done float64) bool) error {
+	w.checkpointing.Lock()
+	defer w.checkpointing.Unlock()
+	_, f := w.others()
+	if err := w.failure(); err != nil || f == nil {
+		return err
+	}
+	done := 0
+	for group := range slices.Chunk(f.holds, syncGroup) {
+		if pace != nil && !pace(float64(done)/float64(len(f.holds))) {
+			return nil
+		}
+		for _, h := range group {
+			h.StartSync()
+		}
+		for _, h := range group {
+			if err := h.Sync(); err != nil {
+				return w.fail(err)
+			}
+		}
+		done += len(group)
+	}
+	if err := f.discard(f.sequence + 2); err != nil {
+		return w.fail(err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.spare, w.mu.sealed = f, nil
+	return nil
+}
+
+// Shrink frees the buffer and all but the headers, unless the WAL has entries. An error is final.
+func (w *WAL) Shrink() error {
+	w.checkpointing.Lock()
+	defer w.checkpointing.Unlock()
+	w.lockWriting()
+	defer w.unlockWriting()
+	spare, _ := w.others()
+	if err := w.failure(); err != nil || spare == nil || w.active.inUse() {
+		return err
+	}
+	w.round.buf = nil
+	for _, f := range []*file{w.active, spare} {
+		if f.size == blockBytes {
+			continue
+		}
+		if err := f.trim(); err != nil {
+			return w.fail(err)
+		}
+		if err := f.f.Sync(); err != nil { // or a power loss could bring discarded records back into the file
+			return w.fail(err)
+		}
+	}
+	return nil
+}
+
+// Drain discards all entries through checkpoints, for a clean shutdown. No round may follow.
+func (w *WAL) Drain() error {
+	if err := w.Checkpoint(nil); err != nil {
+		return err
+	}
+	w.Seal()
+	if err := w.Checkpoint(nil); err != nil {
+		return err
+	}
+	return w.Shrink()
+}
