@@ -229,7 +229,6 @@ func (b *Broker) unhost(gone []*hosted) []*logdir.Replica {
 	}
 	b.publish() // nobody finds them any more
 	b.cfg.Fetchers.Remove(tps)
-	b.proofs.revoke(gone)
 	return rs
 }
 
@@ -245,6 +244,9 @@ func (b *Broker) place(changes []change, img *metadata.Image) {
 		switch {
 		case err == nil:
 			b.host(r, c.new, img)
+			if r.P.Log().HasProof() { // a stray has returned
+				r.RevokeProof()
+			}
 			c.placed = true
 		case errors.Is(err, logdir.ErrOffline):
 			b.cfg.Events.Emit(b.event(journal.ReplicaFailed, c.tp, "directory-offline", err.Error()))

@@ -503,8 +503,8 @@ func TestFlushOnAck(t *testing.T) {
 		n.produce(t, tpOf("a", 0), 10)
 		synctest.Wait()
 		p, _ := n.Partition(tpOf("a", 0))
-		if p.HighWatermark() != 10 || p.Log().Flushed() != 10 {
-			t.Fatalf("high watermark %d, flushed %d", p.HighWatermark(), p.Log().Flushed())
+		if p.HighWatermark() != 10 || p.Log().Durable() != 10 {
+			t.Fatalf("high watermark %d, durable offset %d", p.HighWatermark(), p.Log().Durable())
 		}
 	})
 }

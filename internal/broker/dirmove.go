@@ -19,9 +19,7 @@ func (b *Broker) switchDir(r *logdir.Replica, commit func() bool) {
 	}
 	b.assignDirs([]change{{h: h, new: mp}}, img)
 	b.updateLogReport(h, mp)
-	if r.P.Settings().FlushOnAck {
-		b.proofs.write()
-	}
+	b.proofs.grant(h) // the copy has none
 }
 
 // assignedDir implements logdir.Config.Assigned.

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,8 +37,8 @@ func TestMoveUpdatesAssignmentProofAndReport(t *testing.T) {
 		if got := n.dirq.mu.sent[id]; got != to.ID {
 			t.Errorf("assigned to %s, want %s", got, to.ID)
 		}
-		if proofs, _ := vfs.ReadFile(fs, n.proofs.path()); !strings.HasPrefix(string(proofs), to.ID.String()) {
-			t.Errorf("flush proofs %q, want directory %s", proofs, to.ID)
+		if !n.at(t, "a", 0).Log().HasProof() {
+			t.Error("the moved replica has no proof")
 		}
 		if id.Partition = 1; n.LogReport(id).Dir != to.ID {
 			t.Errorf("log report %+v, want directory %s", n.LogReport(id), to.ID)

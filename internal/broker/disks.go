@@ -78,9 +78,6 @@ func (b *Broker) Close(clean bool, epoch model.BrokerEpoch) {
 	}
 	b.disks.Close(clean, epoch)
 	b.tasks.Wait()
-	if clean { // the next process may be a release that does not maintain the list
-		b.proofs.revokeAll()
-	}
 }
 
 // Abandon prepares the exit after a fatal error. If the broker has opened no log yet, it opens none

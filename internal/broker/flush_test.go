@@ -37,6 +37,9 @@ func newDisk() *disk {
 
 func (d *disk) fs() vfs.FS {
 	return vfs.NewFaulty(d.mem, func(op vfs.Op) error {
+		if strings.Contains(op.Name, vfs.WALPrefix) { // it has records too
+			op.Name += ".log"
+		}
 		if op.Kind != vfs.OpSync || !strings.HasSuffix(op.Name, ".log") {
 			return nil
 		}
@@ -111,6 +114,9 @@ func TestCommittedSurvivesThePowerLossOfAll(t *testing.T) {
 			checked = max(checked, hw)
 			for id, d := range disks {
 				after := d.mem.CrashClone(round%3*30, uint64(round))
+				if _, err := commitlog.ReplayWAL(commitlog.ReplayOptions{FS: after, Dir: "d1"}); err != nil {
+					t.Fatal(err)
+				}
 				l, err := commitlog.Open(commitlog.Options{FS: after, Dir: "d1/a-0", Config: commitlog.DefaultConfig()})
 				if err != nil {
 					t.Fatal(err)

@@ -2,120 +2,114 @@ package broker
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 
 	"tidemark/internal/recovery"
 	"tidemark/internal/vfs"
 )
 
-// FlushProofFile, in the state directory, lists the replicas that have acknowledged only
-// flushed records, one "directory-id topic-id partition" per line. After a crash they remain
-// electable. The topic's configuration alone proves nothing, since flush.messages may have been
-// set after the records were lost. A missing or corrupt file only loses the proof.
+// FlushProofFile, in the state directory, is empty, and the proofs of the replicas count only while it is there. An operator
+// deletes it after restoring a snapshot. Release 0.7 lists its own proofs in it. It does not replay the write-ahead log, so
+// it must find none.
 const FlushProofFile = "flushed-replicas"
 
-// flushProofs maintains that file. A replica is listed after a flush while it is in the ISR,
-// and unlisted before it stops flushing on acknowledgement.
+// proofWorkers is how many proofs change concurrently, so that the file system combines their syncs.
+const proofWorkers = 32
+
+// flushProofs decides which replicas have the proof that they have acknowledged only durable records. After a crash those
+// remain electable. The topic's configuration alone proves nothing, since flush.messages may have changed after the records
+// were lost. A replica gets its proof after a sync while it is in the ISR, and loses it before it stops syncing on
+// acknowledgement. The log stores it (commitlog/walmark.go).
 type flushProofs struct {
-	b        *Broker
-	kick     chan struct{}
-	previous map[string]bool // the file's lines at startup, until the logs are loaded
-	writing  sync.Mutex      // covers writes of the file; taken before mu
-	mu       struct {
+	b    *Broker
+	kick chan struct{}
+	// trusted: FlushProofFile was in order at startup, and the logs are still being loaded. Guarded by Broker.apply.
+	trusted bool
+	mu      struct {
 		sync.Mutex
-		entries map[*hosted]*flushProof
+		waiting map[*hosted]struct{}
 	}
 }
 
-type flushProof struct{ flushed bool }
-
-func proofLine(h *hosted) string {
-	return fmt.Sprintf("%s %s %d\n", h.Dir().ID, h.P.TopicID(), h.P.TP().Partition)
-}
-
 func openFlushProofs(b *Broker) *flushProofs {
-	f := &flushProofs{b: b, kick: make(chan struct{}, 1), previous: map[string]bool{}}
-	f.mu.entries = map[*hosted]*flushProof{}
+	f := &flushProofs{b: b, kick: make(chan struct{}, 1)}
+	f.mu.waiting = map[*hosted]struct{}{}
 	if b.cfg.StateDir != "" {
-		text, _ := vfs.ReadFile(b.cfg.FS, f.path()) // see FlushProofFile
-		for line := range strings.Lines(string(text)) {
-			f.previous[line] = true
-		}
+		e, err := b.cfg.FS.Stat(f.path())
+		f.trusted = err == nil && e.Size == 0
 	}
 	return f
 }
 
 func (f *flushProofs) path() string { return filepath.Join(f.b.cfg.StateDir, FlushProofFile) }
 
-// listed reports whether the previous process listed a replica that is being loaded.
-func (f *flushProofs) listed(h *hosted) bool { return len(f.previous) > 0 && f.previous[proofLine(h)] }
-
-// loaded keeps the proofs that still hold and removes the rest, before any replica takes a role.
-func (f *flushProofs) loaded(all []*hosted) {
-	f.mu.Lock()
-	for _, h := range all {
-		if h.recovery.Proof() == recovery.FlushedOnAck && h.P.Settings().FlushOnAck {
-			f.mu.entries[h] = &flushProof{flushed: true}
-		}
-	}
-	f.mu.Unlock()
-	f.previous = nil
-	f.write()
+// proves reports whether a replica that is being loaded has a proof from a process that crashed. A directory that was closed
+// cleanly may be an old copy, which the broker epoch reveals.
+func (f *flushProofs) proves(h *hosted) bool {
+	return f.trusted && !h.Dir().WasClosedCleanly() && h.P.Log().HasProof()
 }
 
-// grant has a replica flushed and listed in the background, if it qualifies.
-func (f *flushProofs) grant(h *hosted) {
-	if !h.P.Settings().FlushOnAck || !h.recovery.InSync() || h.lacksRecords() {
+// loaded revokes the proofs that no longer hold, before any replica takes a role.
+func (f *flushProofs) loaded(all []*hosted) {
+	forEachConcurrently(slices.DeleteFunc(slices.Clone(all), func(h *hosted) bool {
+		return f.trusted && h.P.Log().HasProof() && h.recovery.Proof() != recovery.NoProof && h.P.Settings().FlushOnAck
+	}), (*hosted).RevokeProof)
+	if !f.trusted && f.b.cfg.StateDir != "" {
+		f.resetFile()
+	}
+	f.trusted = false
+}
+
+func (f *flushProofs) resetFile() {
+	cfg := &f.b.cfg
+	if vfs.WriteFileAtomic(vfs.WithoutReserve(cfg.FS), f.path(), nil) == nil { // a full disk must not stall the startup
 		return
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.mu.entries[h] == nil {
-		f.mu.entries[h] = &flushProof{}
-		select {
-		case f.kick <- struct{}{}:
-		default:
-		}
+	err := cfg.FS.Remove(f.path()) // no proof is always safe
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = cfg.FS.SyncDir(cfg.StateDir)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		cfg.Log.Error("cannot reset the list of flushed replicas; delete it before the next startup", "file", f.path(), "error", err)
 	}
 }
 
-// holders returns those of the replicas that are listed, or are about to be.
-func (f *flushProofs) holders(replicas []*hosted) (out []*hosted) {
+// grant gives a replica its proof in the background, if it qualifies.
+func (f *flushProofs) grant(h *hosted) {
+	qualifies := h.P.Settings().FlushOnAck && h.recovery.InSync() && !h.lacksRecords()
+	if !qualifies || f.b.cfg.StateDir == "" || h.P.Log().HasProof() {
+		return
+	}
+	h.proofDue.Store(true)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.mu.waiting[h] = struct{}{}
+	select {
+	case f.kick <- struct{}{}:
+	default:
+	}
+}
+
+// holders returns those of the replicas that have a proof, or are about to get one.
+func (f *flushProofs) holders(replicas []*hosted) (out []*hosted) {
 	for _, h := range replicas {
-		if f.mu.entries[h] != nil {
+		if h.proofDue.Load() || h.P.Log().HasProof() {
 			out = append(out, h)
 		}
 	}
 	return out
 }
 
-// revoke durably unlists the replicas.
+// revoke durably takes the proofs of the replicas.
 func (f *flushProofs) revoke(replicas []*hosted) {
-	f.mu.Lock()
-	before := len(f.mu.entries)
-	for _, h := range replicas {
-		delete(f.mu.entries, h)
-	}
-	changed := len(f.mu.entries) < before
-	f.mu.Unlock()
-	if changed {
-		f.write()
-	}
-}
-
-func (f *flushProofs) revokeAll() {
-	f.mu.Lock()
-	all := slices.Collect(maps.Keys(f.mu.entries))
-	f.mu.Unlock()
-	f.revoke(all)
+	forEachConcurrently(replicas, func(h *hosted) {
+		h.proofDue.Store(false) // first: a running grant checks it under the lock that RevokeProof takes
+		h.RevokeProof()
+	})
 }
 
 func (f *flushProofs) run() {
@@ -126,44 +120,30 @@ func (f *flushProofs) run() {
 		case <-f.kick:
 		}
 		f.mu.Lock()
-		waiting := maps.Clone(f.mu.entries)
-		maps.DeleteFunc(waiting, func(_ *hosted, p *flushProof) bool { return p.flushed })
+		waiting := slices.Collect(maps.Keys(f.mu.waiting))
+		clear(f.mu.waiting)
 		f.mu.Unlock()
-		for h, proof := range waiting {
-			err := h.Flush(h.P.LogEnd())
-			f.mu.Lock()
-			proof.flushed = err == nil
-			f.mu.Unlock()
-		}
-		f.write()
+		forEachConcurrently(waiting, func(h *hosted) {
+			if f.b.ctx.Err() == nil {
+				h.GrantProof(h.proofDue.Load)
+			}
+		})
 	}
 }
 
-func (f *flushProofs) write() {
-	cfg := &f.b.cfg
-	if cfg.StateDir == "" {
-		return
+func forEachConcurrently(replicas []*hosted, do func(*hosted)) {
+	var wg sync.WaitGroup
+	work := make(chan *hosted)
+	for range min(len(replicas), proofWorkers) {
+		wg.Go(func() {
+			for h := range work {
+				do(h)
+			}
+		})
 	}
-	f.writing.Lock()
-	defer f.writing.Unlock()
-	var lines []string
-	f.mu.Lock()
-	for h, proof := range f.mu.entries {
-		if proof.flushed {
-			lines = append(lines, proofLine(h))
-		}
+	for _, h := range replicas {
+		work <- h
 	}
-	f.mu.Unlock()
-	slices.Sort(lines)
-	if len(lines) > 0 && vfs.WriteFileAtomic(cfg.FS, f.path(), []byte(strings.Join(lines, ""))) == nil {
-		return
-	}
-	err := cfg.FS.Remove(f.path()) // no proof is always safe
-	// A killed process may not have synced its removal.
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = cfg.FS.SyncDir(cfg.StateDir)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Log.Error("cannot update the list of flushed replicas; delete it before the next startup", "file", f.path(), "error", err)
-	}
+	close(work)
+	wg.Wait()
 }

@@ -23,12 +23,21 @@ var _ fetcher.Replica = following{}
 
 // Position is where the next fetch begins.
 func (f following) Position(epoch model.LeaderEpoch) (fetcher.Position, error) {
+	return f.position(epoch, f.flush)
+}
+
+// UnsyncedPosition implements fetcher.Replica.
+func (f following) UnsyncedPosition(epoch model.LeaderEpoch) (fetcher.Position, error) {
+	return f.position(epoch, func(model.Offset) error { return nil })
+}
+
+func (f following) position(epoch model.LeaderEpoch, flush func(upTo model.Offset) error) (fetcher.Position, error) {
 	at, ok := f.h.P.FollowPosition()
 	if !ok || at.Epoch != epoch {
 		return fetcher.Position{}, fmt.Errorf("%s: %w", f.h.P.TP(), fetcher.ErrNotFollowing)
 	}
 	if at.Offset < at.LogEnd { // with flush on ack, after a change of roles
-		if err := f.flush(at.LogEnd); err != nil {
+		if err := flush(at.LogEnd); err != nil {
 			return fetcher.Position{}, err
 		}
 		at.Offset = at.LogEnd
@@ -41,8 +50,7 @@ func (f following) Position(epoch model.LeaderEpoch) (fetcher.Position, error) {
 
 func (f following) LogEnd() model.Offset { return f.h.P.LogEnd() }
 
-// Append writes what was fetched. With flush on ack it asks for a sync, and
-// AwaitFlush waits for it.
+// Append writes what was fetched.
 func (f following) Append(in fetcher.Fetched) error {
 	if err := f.beginWrite(in.Epoch); err != nil {
 		return err
@@ -63,6 +71,13 @@ func (f following) Append(in fetcher.Fetched) error {
 	return mapRole(err)
 }
 
+// QueueFlush implements fetcher.Replica.
+func (f following) QueueFlush() {
+	if f.h.P.Settings().FlushOnAck {
+		f.h.QueueSync()
+	}
+}
+
 // AwaitFlush waits until what was appended is on disk, if only that may be
 // acknowledged.
 func (f following) AwaitFlush() error {
@@ -81,10 +96,10 @@ func (f following) flush(upTo model.Offset) error {
 		return err
 	}
 	defer f.h.fetchWrite.Unlock()
-	if err := f.h.Flush(upTo); err != nil {
+	if err := f.h.AwaitSync(upTo); err != nil {
 		return mapRole(err)
 	}
-	f.h.P.Flushed(f.h.P.Log().Flushed()) // also what somebody else had flushed
+	f.h.P.Synced() // the round may not have got to that yet
 	perform(f.h.P)
 	return nil
 }

@@ -152,9 +152,7 @@ func (l *Log) write(cfg *Config, r *run) error {
 		s.asked = true
 		l.o.OnDirty()
 	}
-	if cfg.FlushMessages != 1 { // else a sync follows anyway
-		Backlog{l, s}.tellOwner()
-	}
+	Backlog{l, s}.tellOwner()
 	return s.spillIndex()
 }
 
@@ -174,6 +172,7 @@ func (l *Log) writeAt(s *segment, f vfs.File, p []byte, size int64) error {
 		return err
 	}
 	s.allocated = min(s.allocated, size)
+	s.syncedBytes.Store(0) // so that the next flush syncs the new length
 	return fmt.Errorf("%d bytes at %d: %w: %w", len(p), l.End(), ErrFull, full)
 }
 
@@ -264,6 +263,7 @@ func (l *Log) roll(base model.Offset, snapshot bool) error {
 	replace := old.size() == 0 && old.base > l.Start()
 	if replace {
 		keep = v[: len(v)-1 : len(v)-1]
+		l.wal.stop() // an empty segment has no entries, but a running sync must not count on it
 	} else if err := l.seal(old); err != nil {
 		return err
 	}

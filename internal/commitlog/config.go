@@ -160,6 +160,8 @@ type Options struct {
 	LimitReadAhead bool
 	// RecordStart keeps the start record (startrecord.go) and the segment list (segmentlist.go). Without it, Open removes them.
 	RecordStart bool
+	// UsesWAL keeps the mark that the write-ahead log needs (walmark.go). Without it, Open removes the mark.
+	UsesWAL bool
 	// OnReadError is called when the bytes of a Slice can't be read, long after
 	// Read has returned it; by any goroutine, maybe often. May be nil.
 	OnReadError func(error)

@@ -149,6 +149,9 @@ func (l *Log) AdvanceStart(off model.Offset) error {
 // start to at least start.
 func (l *Log) dropOldest(n int, start model.Offset) (int, error) {
 	v := l.segments()
+	if err := l.prepareView(v[n:]); err != nil {
+		return 0, err
+	}
 	if n > 0 {
 		start = max(start, v[n].base)
 		if err := l.recordDeletedBelow(v[n].base); err != nil {
@@ -334,7 +337,11 @@ func (l *Log) Delete() error {
 	if err := l.fs.RemoveAll(l.Dir()); err != nil {
 		return ioError(err)
 	}
-	return ioError(l.fs.SyncDir(filepath.Dir(l.Dir())))
+	if err := l.fs.SyncDir(filepath.Dir(l.Dir())); err != nil {
+		return ioError(err)
+	}
+	l.ReleaseWAL()
+	return nil
 }
 
 // Close ends the use of the log. A clean close flushes everything and writes
@@ -349,9 +356,13 @@ func (l *Log) Close(clean bool) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if clean && err == nil && l.usable() == nil { // whoever opens the log next does not know its entries
+		err = l.fail(l.voidEntries())
+	}
 	if l.closed.Swap(true) {
 		return ErrClosed
 	}
+	l.wal.stop()
 	for _, s := range l.segments() {
 		s.retire()
 	}

@@ -19,7 +19,7 @@
 //     that the count of truncations has changed and starts again; a Slice that
 //     was taken before it knows that it is no longer valid.
 //  4. Whatever a crash takes, an opened log is a prefix of what was appended,
-//     without a hole, and contains everything below Flushed. Files are
+//     without a hole, and contains everything below Durable. Files are
 //     therefore changed in this order: segments leave from the end, the
 //     directory is synced, the last segment is cut and synced; only then are
 //     new bytes written at the same places.
@@ -36,6 +36,8 @@
 //  8. With tiered storage, LogStart <= Start. Local retention passes a segment only
 //     below RemoteEnd, once the log can durably begin after it; the epochs from
 //     LogStart on stay (tiered.go). Prepend lowers Start again, one durable segment at a time.
+//  9. Records between Flushed and Durable may be only in the directory's write-ahead log,
+//     which ReplayWAL writes back before Open. walmark.go has the rules.
 //
 // # Files
 //
@@ -55,6 +57,7 @@
 //	tidemark.start            copy of the epochs and producers at the start of a tiered log (startsnapshot.go)
 //	tidemark.logstart.*.deleted   empty; its name accounts for the log start offset (startrecord.go)
 //	tidemark.lastepoch.*.deleted  empty; its name has the epoch of the last deleted record (lastdeleted.go)
+//	tidemark.wal.TOKEN.FLAG.deleted   empty; ties the log to its entries in the write-ahead log (walmark.go)
 //	tidemark.segments.deleted     u32 CRC-32C, u8 2, then {i64 NNN, i64 size} of the closed segments (segmentlist.go)
 //	tidemark.skip-FROM-TO     empty; an operator has given these offsets up (removedbetween.go)
 //	tidemark.damaged          text: the base offsets of the segments that Open verifies (damagerecord.go)

@@ -15,13 +15,16 @@ import (
 type handle struct {
 	f    vfs.File
 	refs atomic.Int64
+
+	syncing chan struct{} // holds a token during a sync, and while a write-back is awaited
+	syncErr error         // their first failure
 }
 
 func (e *env) newHandle(f vfs.File) *handle {
 	if e.limitReadAhead {
 		f.LimitReadAhead()
 	}
-	return &handle{f: f}
+	return &handle{f: f, syncing: make(chan struct{}, 1)}
 }
 
 func (h *handle) acquire() bool {
@@ -49,6 +52,8 @@ func (h *handle) release() {
 type Files struct {
 	tailCache [tailCaches]tailCache
 	logs      atomic.Uint64 // that were opened
+	// pinned files are not evicted (walhold.go).
+	pinned, pinnedMax atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -70,6 +75,7 @@ func (c *Files) resize(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.max = max(n, 1)
+	c.pinnedMax.Store(int64(c.mu.max) * 3 / 4)
 	c.evictLocked(c.mu.max)
 }
 
@@ -108,12 +114,12 @@ func (c *Files) add(s *segment) {
 }
 
 func (c *Files) evictLocked(keep int) {
-	for len(c.mu.ring) > keep {
+	for len(c.mu.ring) > max(keep, int(c.pinned.Load())) {
 		if c.mu.hand >= len(c.mu.ring) {
 			c.mu.hand = 0
 		}
 		v := c.mu.ring[c.mu.hand]
-		if v.used.Swap(false) {
+		if v.used.Swap(false) || v.pins.Load() > 0 {
 			c.mu.hand++
 			continue
 		}

@@ -165,9 +165,8 @@ func (s *segment) sync() error {
 		return err
 	}
 	defer h.release()
-	s.wroteBack(s.size())
 	s.startIndexWriteBack()
-	if err := h.f.Sync(); err != nil {
+	if err := s.syncData(h); err != nil {
 		return err
 	}
 	return s.syncIndexes()

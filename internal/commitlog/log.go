@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/invariants"
 	"tidemark/internal/model"
 )
 
@@ -46,6 +47,9 @@ type Log struct {
 	damageRecord atomic.Value // the string in the file damageRecordName
 	patching     atomic.Bool  // see Patch
 
+	wal    walState
+	proven atomic.Bool // mu.mark.proof
+
 	snapshotMu sync.Mutex // a leaf; held while a producer snapshot is incomplete
 
 	// In the order in which they are taken, mu last.
@@ -71,6 +75,9 @@ type Log struct {
 		startRecord   startRecord
 		startFile     string // the name of startRecord; empty if it is not stored
 		lastDeleted   lastDeleted
+		mark          walMark
+		// markMayBeUnsynced: a killed process may have renamed the mark without a sync.
+		markMayBeUnsynced bool
 	}
 }
 
@@ -82,7 +89,11 @@ func (l *Log) active() *segment {
 	return v[len(v)-1]
 }
 
+// setSegments must follow prepareView if a segment leaves the log.
 func (l *Log) setSegments(v []*segment) {
+	if invariants.Enabled && l.wal.losesEntries(v) {
+		panic("a segment with live entries in the write-ahead log has left " + l.Dir())
+	}
 	l.view.Store(&v)
 	l.segmentList.changed.Store(true)
 }
@@ -186,6 +197,7 @@ func (l *Log) fail(err error) error {
 	}
 	err = ioError(err)
 	if l.mu.failed == nil {
+		l.wal.stop() // the page cache may no longer have what was appended
 		l.mu.failed = fmt.Errorf("log %s: %w", l.Dir(), err)
 		l.o.Log.Error("log failed", "dir", l.Dir(), "offset", l.End(), "error", err)
 	}

@@ -36,7 +36,11 @@ func Open(o Options) (*Log, error) {
 	if o.Clean {
 		ld.durable = math.MaxInt64
 	}
-	if err := ld.load(); err != nil {
+	err := ld.load()
+	if err == nil { // now, so that entries of an earlier log of this name do not make it look foreign
+		err = ioError(l.ensureMark())
+	}
+	if err != nil {
 		for _, s := range ld.segs {
 			s.retire()
 		}
@@ -171,6 +175,8 @@ func (ld *loader) tidy() error {
 	}
 	ld.files = make(dirListing, 0, len(entries))
 	ld.findStartRecord(entries)
+	ld.adoptMark(entries)
+	mark := ld.mu.mark.fileName()
 	var cleaned []string
 	swaps := map[model.Offset][]string{}
 	for _, e := range entries {
@@ -187,7 +193,7 @@ func (ld *loader) tidy() error {
 				return err
 			}
 			continue
-		case e.Name == ld.mu.startFile, ld.adoptLastDeleted(e.Name):
+		case e.Name == ld.mu.startFile, e.Name == mark, ld.adoptLastDeleted(e.Name):
 			continue
 		case suffix == swapSuffix: // of a compaction that may have won already: see replace
 			if base, _, ok := parseSegmentName(strings.TrimSuffix(e.Name, swapSuffix)); ok {

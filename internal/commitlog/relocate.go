@@ -35,6 +35,9 @@ func (m *Mirror) Switch(r Relocation) error {
 	if err := l.writable(); err != nil {
 		return sourceError(err)
 	}
+	if err := l.voidEntries(); err != nil { // they are in the write-ahead log of the old directory
+		return sourceError(l.fail(err))
+	}
 	for _, s := range l.segments() { // keeps out index rebuilds, and opens of the old files
 		s.openMu.Lock()
 		defer s.openMu.Unlock()
@@ -46,6 +49,7 @@ func (m *Mirror) Switch(r Relocation) error {
 	l.dirMu.Lock()
 	l.dir.Store(&r.Dir)
 	l.dirMu.Unlock()
+	l.setMark(walMark{}) // the copy has none, until the next sync
 	for _, s := range l.segments() {
 		l.files.remove(s)
 		s.allocated = 0

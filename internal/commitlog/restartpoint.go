@@ -142,8 +142,10 @@ func (r *restartPointWriter) sync() error {
 	if err := r.s.syncIndexes(); err != nil && !gone(r.s, err) {
 		return err
 	}
-	if err := r.snapshot(); err != nil || !r.saved {
+	if err := r.snapshot(); err != nil || !r.saved && !r.dirty {
 		return err
+	} else if !r.saved { // Flushed still moves, so the segment's name must be durable
+		return ioError(r.l.fs.SyncDir(r.l.Dir()))
 	}
 	err := syncFile(r.l.fs, r.l.path(r.at, snapshotSuffix))
 	if errors.Is(err, fs.ErrNotExist) && r.l.cuts.Load() != r.cuts {
@@ -187,7 +189,6 @@ func (r *restartPointWriter) finish(err error) error {
 		l.mu.dirDirty = true
 		return l.fail(err)
 	}
-	l.mu.dirDirty = l.mu.dirDirty || (r.dirty && !r.saved)
 	l.flushed.Store(max(l.flushed.Load(), int64(min(r.at, l.mu.flushCap))))
 	if r.saved && l.cuts.Load() == r.cuts {
 		r.s.restartPoint = r.at

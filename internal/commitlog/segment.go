@@ -81,6 +81,8 @@ type segment struct {
 	sizeBeforeRemoval int64
 	removed           Hole // the offsets that are missing for either reason
 
+	syncedBytes  atomic.Int64 // bytes below it were synced by this process
+	pins         atomic.Int32 // see Files.pin
 	writtenBack  atomic.Int64 // bytes below it are on the disk or on their way
 	writeBackErr error        // while compaction writes the segment; set with Log.mu and flushMu held
 

@@ -51,7 +51,9 @@ func (l *Log) swapIn(group []*segment, out cleanOutput) error {
 	}
 	err := l.fs.SyncDir(l.Dir())
 	if err == nil {
-		l.switchTo(group, out.segments())
+		err = l.switchTo(group, out.segments())
+	}
+	if err == nil {
 		err = l.swapFiles(group, out)
 	}
 	if err != nil {
@@ -90,17 +92,22 @@ func (l *Log) replaceable(c *compaction, group []*segment) error {
 
 // switchTo publishes the new segment. Readers that used the old view find that
 // cuts has changed, and begin again; slices of the old files stay readable.
-func (l *Log) switchTo(group, cleaned []*segment) {
+func (l *Log) switchTo(group, cleaned []*segment) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	v := l.segments()
 	i := max(floorSegment(v, cleaned[0].base), 0) // a patch can begin before the first segment
+	next := slices.Replace(slices.Clone(v), i, i+len(group), cleaned...)
+	if err := l.prepareView(next); err != nil {
+		return err
+	}
 	l.cuts.Add(1)
-	l.setSegments(slices.Replace(slices.Clone(v), i, i+len(group), cleaned...))
+	l.setSegments(next)
 	for _, g := range group {
 		g.left.Store(true)
 	}
 	l.cuts.Add(1)
+	return nil
 }
 
 // swapFiles gives the files of the new segment their names.

@@ -142,7 +142,11 @@ func (l *Log) Restart(off model.Offset, d Disposal) error {
 // publish replaces what readers see after a truncation. Only then may files
 // change: a reader that holds the old view compares cuts when it is done, and
 // begins again. An odd count means that the fields don't belong together yet.
-func (l *Log) publish(v []*segment, start, end model.Offset) {
+func (l *Log) publish(v []*segment, start, end model.Offset) error {
+	if err := l.prepareView(v); err != nil {
+		return err
+	}
+	l.wal.lower(end)
 	l.cuts.Add(1)
 	l.end.Store(int64(end))
 	l.start.Store(int64(start))
@@ -153,6 +157,7 @@ func (l *Log) publish(v []*segment, start, end model.Offset) {
 	l.firstDirty.Store(min(l.firstDirty.Load(), int64(end)))
 	l.mu.cleanCap = min(l.mu.cleanCap, end)
 	l.mu.restartPoints = slices.DeleteFunc(slices.Clone(l.mu.restartPoints), func(at model.Offset) bool { return at > end || at <= start })
+	return nil
 }
 
 // restartAt replaces all segments by an empty one at off.
@@ -176,7 +181,9 @@ func (l *Log) truncateAt(off model.Offset) error {
 		return err
 	}
 	gone := v[keep+1:]
-	l.publish(append(slices.Clone(v[:keep]), r), l.Start(), cut.next)
+	if err := l.publish(append(slices.Clone(v[:keep]), r), l.Start(), cut.next); err != nil {
+		return err
+	}
 	l.epochs.truncateFromEnd(cut.next)
 	l.lowerRemoteEnd(cut.next)
 	for _, d := range v[keep+1:] {

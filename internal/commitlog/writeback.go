@@ -109,8 +109,8 @@ func (c Chunk) Await() (waited bool, err error) {
 	if l.dir.Load() != c.dir {
 		return false, nil
 	}
-	if err = c.h.f.AwaitWriteBack(c.pos, WriteBackChunk); err == nil {
-		return true, nil
+	if waited, err = c.h.awaitWriteBack(c.pos, WriteBackChunk); err == nil {
+		return waited, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

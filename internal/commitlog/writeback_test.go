@@ -68,7 +68,7 @@ func TestBacklog(t *testing.T) {
 	o.Config.FlushMessages = 1
 	l.UpdateConfig(o.Config)
 	appendKiB(t, l, 1024)
-	want("with flush.messages=1", 0, 4)
+	want("with flush.messages=1, where the bytes may be only in the write-ahead log", 1, 4)
 }
 
 // The kernel reports a failed write to the first call that waits for it, so the later sync succeeds.

@@ -97,6 +97,9 @@ func (l *loop) append(p *follower, r *peer.FetchedPartition) error {
 	p.leaderHW = r.HighWatermark
 	if len(r.Records) > 0 {
 		l.self.records = true
+		if !l.defersFlush(p) {
+			p.a.Replica.QueueFlush()
+		}
 	}
 	if p.appended {
 		return nil
@@ -150,7 +153,10 @@ func (l *loop) finishAppendLocked(p *follower) {
 	if p.gone || p.phase != Fetching {
 		return
 	}
-	err := p.a.Replica.AwaitFlush()
+	var err error
+	if !l.defersFlush(p) {
+		err = p.a.Replica.AwaitFlush()
+	}
 	if err == nil {
 		err = l.placeLocked(p)
 	}

@@ -133,6 +133,10 @@ func (r *fakeReplica) LogEnd() model.Offset {
 
 func (r *fakeReplica) AwaitWriteBack(context.Context) { r.writeBacks.Add(1) }
 
+func (r *fakeReplica) UnsyncedPosition(e model.LeaderEpoch) (Position, error) { return r.Position(e) }
+
+func (r *fakeReplica) QueueFlush() {}
+
 func (r *fakeReplica) AwaitFlush() error {
 	r.mu.Lock()
 	slow := r.slow

@@ -49,11 +49,15 @@ type Quota interface {
 // ErrNotFollowing unless it still follows in the epoch given.
 type Replica interface {
 	Position(epoch model.LeaderEpoch) (Position, error)
+	// UnsyncedPosition is Position without a wait for the disk, for an offset that acknowledges nothing.
+	UnsyncedPosition(epoch model.LeaderEpoch) (Position, error)
 	// Append adds what was fetched: whole batches, maybe none, and a torn one at
 	// the end; and takes the leader's high watermark and log start.
 	Append(Fetched) error
 	// LogEnd is the offset after the last append, flushed or not. It cannot fail.
 	LogEnd() model.Offset
+	// QueueFlush has the replica share the sync that the next AwaitFlush of any replica starts. It cannot fail.
+	QueueFlush()
 	// AwaitFlush waits until what was appended may be acknowledged by the next fetch:
 	// with flush on ack, until it is on disk. All partitions of an answer are
 	// appended to before the first wait, so that their syncs run together.

@@ -65,6 +65,12 @@ func (l *loop) chooseLaneLocked(p *follower) {
 	}
 }
 
+// defersFlush reports whether p may fetch on without a sync. Below the leader's high watermark, its fetch offset commits
+// nothing and cannot add it to the ISR. The ISR in the metadata is no such evidence, since a leader admits followers unasked.
+func (l *loop) defersFlush(p *follower) bool {
+	return l.key.lane != mainLane && p.a.Replica.LogEnd() < p.leaderHW
+}
+
 // returnAfterResetLocked handles a log that restarted at the leader's log start, which may be
 // its high watermark (invariant 7).
 func (l *loop) returnAfterResetLocked(p *follower) {

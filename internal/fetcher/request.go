@@ -205,7 +205,13 @@ func (l *loop) placeLocked(p *follower) error {
 	if p.placed {
 		return nil
 	}
-	pos, err := p.a.Replica.Position(p.a.Epoch)
+	var pos Position
+	var err error
+	if l.defersFlush(p) {
+		pos, err = p.a.Replica.UnsyncedPosition(p.a.Epoch)
+	} else {
+		pos, err = p.a.Replica.Position(p.a.Epoch)
+	}
 	if err == nil {
 		p.pos, p.placed = pos, true
 	}

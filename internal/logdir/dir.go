@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/journal"
 	"tidemark/internal/model"
 	"tidemark/internal/vfs"
+	"tidemark/internal/wal"
 )
 
 // Location is where a configured log directory is, and the id that it was formatted with.
@@ -55,6 +56,12 @@ type Dir struct {
 	writing sync.Mutex                                       // one writer of checkpoints at a time
 	written map[string]map[model.TopicPartition]model.Offset // their entries by file name, nil after an error; guarded by writing
 
+	wal        atomic.Pointer[wal.WAL] // nil until Load has replayed it
+	walChanged chan struct{}           // wakes checkpointWAL; holds at most one
+	syncs      *syncQueue
+	// replayedEnds is commitlog.Replayed.Ends, until the logs are loaded.
+	replayedEnds map[string]model.Offset
+
 	flushes       *flushQueue
 	writeBacks    *writeBackQueue
 	writer        chan *backlogWriter // holds it while it is not in use
@@ -77,6 +84,9 @@ func (d *Dir) Err() error {
 	return nil
 }
 
+// WasClosedCleanly reports whether the directory had the marker of a clean shutdown at startup.
+func (d *Dir) WasClosedCleanly() bool { return d.clean }
+
 // openDir locks a directory and takes its marker away (invariant 1). Only a
 // directory that somebody else uses is an error; one that fails is offline.
 func openDir(ds *Dirs, l Location) (*Dir, error) {
@@ -85,6 +95,7 @@ func openDir(ds *Dirs, l Location) (*Dir, error) {
 		flushes: newFlushQueue(), flushChanged: make(chan struct{}, 1), moved: make(chan struct{}, 1),
 		removals: removals{added: make(chan struct{}, 1)}, writeBacks: newWriteBackQueue()}
 	d.written = map[string]map[model.TopicPartition]model.Offset{}
+	d.syncs, d.walChanged = newSyncQueue(), make(chan struct{}, 1)
 	d.writer = newBacklogWriter(d)
 	d.space = newSpace(d, &ds.cfg)
 	d.space.evict = d.evictKept
@@ -211,7 +222,7 @@ func (d *Dir) closeLogs(clean bool) bool {
 
 // close closes the logs of a directory.
 func (d *Dir) close(clean bool, epoch model.BrokerEpoch) {
-	if !d.closeLogs(clean) || d.offline.Load() {
+	if !d.closeLogs(clean) || d.offline.Load() || !d.drainWAL() {
 		return
 	}
 	d.writeCheckpoints()

@@ -198,6 +198,8 @@ func (ds *Dirs) Start() {
 		ds.tasks.Go(d.recordPoints)
 		ds.tasks.Go(d.removeDeleted)
 		ds.tasks.Go(d.resume)
+		ds.tasks.Go(d.runRounds)
+		ds.tasks.Go(d.checkpointWAL)
 		for range flushWorkers {
 			ds.tasks.Go(d.flusher)
 		}
@@ -268,6 +270,7 @@ func (ds *Dirs) Stop() {
 	ds.cancel()
 	for _, d := range ds.all {
 		d.flushes.stop()
+		d.syncs.stop()
 	}
 	ds.suspendMoves()
 	ds.cleaners.end()
@@ -289,6 +292,11 @@ func (ds *Dirs) Close(clean bool, epoch model.BrokerEpoch) {
 	}
 	wg.Wait()
 	ds.tasks.Wait()
+	for _, d := range ds.all {
+		if w := d.wal.Load(); w != nil {
+			w.Close()
+		}
+	}
 	if clean {
 		ds.RestoreMarkers(epoch != model.NoBrokerEpoch)
 	}

@@ -20,11 +20,13 @@
 //  5. During a move between directories, a crash leaves at least one complete copy under
 //     the replica's name, listed in its directory's checkpoints (mover.go, moverecovery.go).
 //  6. Only an error from the file system fails a directory. Any other fault stops one replica (Replica.fail, unopened.go).
+//  7. The write-ahead log is replayed before any log is opened or renamed, and is empty before the marker of a clean
+//     shutdown is written. If one of its syncs fails, the directory fails and keeps it (wal.go, rounds.go).
 //
 // # Files
 //
 // In each directory: replication-offset-checkpoint (high watermarks),
 // recovery-point-offset-checkpoint, log-start-offset-checkpoint, cleaner-offset-checkpoint,
 // .kafka_cleanshutdown, .lock, meta.properties and one directory per replica, as
-// Kafka has them.
+// Kafka has them, and the two files of package wal.
 package logdir

@@ -22,8 +22,8 @@ import (
 // same time.
 const flushWorkers = 8
 
-// flushQueue brings the logs of one directory to disk: segments that were
-// closed, and what flush.messages and flush.ms ask for. At most one sync per log
+// flushQueue moves the recovery points of one directory's logs: for segments that were
+// closed, and for flush.ms and a flush.messages above 1 (syncQueue has the rest). At most one sync per log
 // is in flight; what is asked for meanwhile joins the next (group commit). It is
 // bounded by the number of replicas, so it is never full. Each directory has its
 // own, so that one that hangs holds up nobody else.
@@ -220,8 +220,7 @@ func (d *Dir) flusher() {
 		d.ds.flushTimes.Observe(time.Since(begun))
 		switch {
 		case err == nil:
-			r.P.Flushed(r.P.Log().Flushed())
-			perform(r.P)
+			acknowledge(r)
 		case d.ds.hosts(r): // not one that was just deleted
 			r.fail(err)
 		}

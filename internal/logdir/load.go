@@ -37,6 +37,7 @@ type Wanted func(tp model.TopicPartition) (partition.Options, bool)
 // each with some threads. Those that nobody wants stay as strays. The work on logs
 // begins when it returns, which may take minutes.
 func (ds *Dirs) Load(threads int, wanted Wanted) {
+	ds.replayWALs()
 	futures := ds.recoverMoves()
 	var wg sync.WaitGroup
 	for _, d := range ds.all {
@@ -108,6 +109,7 @@ func (d *Dir) load(threads int, wanted Wanted) {
 	}
 	close(work)
 	wg.Wait()
+	d.replayedEnds = nil
 }
 
 var errStray = errors.New("stray replica")

@@ -67,6 +67,7 @@ func (d *Dir) checkRemoved(changed []*Replica, round int) {
 			r.markChanged() // the segments may be restored
 		}
 		if (lacksSegments || r.checkedEnd.Load() != int64(r.P.Log().End())) && r.checkActiveSegment() {
+			r.failIfHosted(r.P.Log().RestoreMark())
 			found = r.checkOldestSegment() || found
 		}
 	}

@@ -162,7 +162,7 @@ func (d *Dir) openReplica(o partition.Options) (*Replica, error) {
 		FS: d.fs, Dir: path.Join(d.Path, tp.String()), Empty: o.LogOptions.Empty, Config: o.LogOptions.Config, LogStart: d.logStarts[tp],
 		RecoveryPoint: d.recoveryPoints[tp], Cleaned: d.cleanOffsets[tp], Clean: d.clean, Now: ds.cfg.Now, Log: ds.cfg.Log,
 		OnReadError: r.readFailed, OnSegmentRecovered: rec.progress,
-		RefuseFull: true, RestartBytes: ds.cfg.RestartBytes, OnDirty: func() { r.Dir().flushes.mark(r) },
+		UsesWAL: true, RefuseFull: true, RestartBytes: ds.cfg.RestartBytes, OnDirty: func() { r.Dir().flushes.mark(r) },
 		OnBacklog: r.backlogGrew, OnUpkeep: r.markUpkeep, LimitReadAhead: ds.cfg.LimitReadAhead,
 		OnDoubt: func(at model.Offset, _ error) {
 			if r.P != nil { // else review finds it below
@@ -192,6 +192,9 @@ func (d *Dir) openReplica(o partition.Options) (*Replica, error) {
 	// A crash came between a truncation and CutBelow, or took a tail that had been synced.
 	if d.recoveryPoints[tp] > p.Log().Flushed() || d.cleanOffsets[tp] > p.LogEnd() {
 		d.ahead.Store(true)
+	}
+	if p.LogEnd() < d.replayedEnds[tp.String()] { // recovery has taken corruption for a torn write
+		r.RevokeProof()
 	}
 	if p.LogEnd() < promised { // a power loss: the records were committed before they were synced here
 		r.missing.Store(int64(promised)) // invariant 3
@@ -416,6 +419,11 @@ func (d *Dir) retire(gone []*Replica, keep bool) {
 			}
 		}
 		d.scheduleRemovals(renamed)
+		for _, r := range gone {
+			if !d.offline.Load() {
+				r.P.Log().ReleaseWAL()
+			}
+		}
 	})
 }
 

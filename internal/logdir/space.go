@@ -99,6 +99,12 @@ func (s *space) Take(bytes int) error {
 	return nil
 }
 
+// canSpare reports whether the write-ahead log may grow. Records come first, so it stops well before the reserve.
+func (s *space) canSpare(bytes int64) bool {
+	free, total, err := s.fs.DiskFree(s.path)
+	return err != nil || !s.refuses() && int64(free)-bytes >= 2*s.of(total)
+}
+
 // shortage returns what the directory lacks, or "". low means that statfs shows too few bytes.
 // The caller holds mu.
 func (s *space) shortage(low bool, total uint64) (lacks model.Shortage) {

@@ -185,7 +185,9 @@ func (w *backlogWriter) advance() bool {
 // topic's configuration asks for is not delayed.
 func (d *Dir) prepareSync(r *Replica, j flushJob) {
 	log := r.P.Log()
-	if cfg := log.Config(); !d.ds.cfg.WriteBack || cfg.FlushMessages != math.MaxInt64 || cfg.FlushInterval != math.MaxInt64 {
+	cfg := log.Config()
+	periodic := cfg.FlushMessages != math.MaxInt64 || cfg.FlushInterval != math.MaxInt64
+	if !d.ds.cfg.WriteBack || periodic && cfg.FlushMessages != 1 { // with 1, the records are durable already
 		return
 	}
 	if j.mark {

@@ -359,18 +359,19 @@ func (p *Partition) publishAppend(batches []byte, info commitlog.AppendInfo, now
 	n := &p.mu.pending
 	n.data += len(batches)
 	n.any = true
+	n.sync = n.sync || p.settings.Load().FlushOnAck
 	p.flushLocked(info)
 	p.applyLocked(core.core.Appended(p.mu.leo, p, now))
 	return nil
 }
 
 // flushLocked asks for a flush after an append: of the segments that were
-// closed, or of everything if flush.messages says so.
+// closed, or of everything if a flush.messages above 1 says so.
 func (p *Partition) flushLocked(info commitlog.AppendInfo) {
 	n := &p.mu.pending
 	set := p.settings.Load()
 	switch {
-	case set.FlushOnAck, set.FlushMessages > 0 && int64(p.mu.leo-p.log.Flushed()) >= set.FlushMessages:
+	case set.FlushMessages > 1 && int64(p.mu.leo-p.log.Flushed()) >= set.FlushMessages:
 		n.rolled, n.any = p.mu.leo, true
 	case info.Rolled:
 		n.rolled, n.any = max(n.rolled, info.First), true
@@ -396,10 +397,11 @@ func (p *Partition) writeFailed(err error) error {
 	return fmt.Errorf("%s: %w", p.tp, err)
 }
 
-// Flushed tells that everything below upTo is on disk. Call Perform afterwards.
-func (p *Partition) Flushed(upTo model.Offset) {
+// Synced takes up the log's durable offset. Call Perform afterwards.
+func (p *Partition) Synced() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	upTo := p.log.Durable() // under mu, or a truncation and new appends could come in between
 	switch r := p.mu.role.(type) {
 	case leading:
 		p.applyLocked(r.core.Flushed(upTo, p.now()))

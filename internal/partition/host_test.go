@@ -49,6 +49,8 @@ func (h *host) Emit(e journal.Event) {
 	defer h.asked.Unlock()
 	h.events = append(h.events, e)
 }
+func (h *host) SyncSoon(*Partition) {}
+
 func (h *host) Rolled(*Partition, model.Offset) {}
 func (h *host) CutBelow(*Partition) error       { h.lowered++; return h.unwritable }
 func (h *host) Rewind() error                   { return h.unwritable }

@@ -40,7 +40,7 @@ func (p *Partition) restsLocked() bool {
 
 // flushLostLocked tells whether a flush that acknowledgements wait for is due, and maybe lost.
 func (p *Partition) flushLostLocked() bool {
-	return p.settings.Load().FlushOnAck && p.log.Flushed() < p.mu.leo
+	return p.settings.Load().FlushOnAck && p.log.Durable() < p.mu.leo
 }
 
 // BrokersChanged looks again at followers that may now join the ISR, or must leave it. Call

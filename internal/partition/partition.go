@@ -30,9 +30,11 @@ type Sender interface {
 // Storage is told what the keeper of the log directory must do. No lock of
 // the partition is held, except appendMu for CutBelow and Rewind.
 type Storage interface {
-	// Rolled: flush the log up to the offset, some time if a segment was closed,
-	// and as soon as possible with flush on ack; then call Flushed and Perform.
+	// Rolled: flush the log up to the offset, because a segment was closed or
+	// flush.messages is reached; then call Synced and Perform.
 	Rolled(p *Partition, upTo model.Offset)
+	// SyncSoon makes the whole log durable, because acknowledgements wait for that; then call Synced and Perform.
+	SyncSoon(p *Partition)
 	// CutBelow lowers the recovery point, log start and cleaner checkpoints that a
 	// truncation has left too high. After an error, nothing may be appended.
 	CutBelow(p *Partition) error
@@ -227,6 +229,7 @@ type pending struct {
 	events    *[]journal.Event // nil: none; see tellLocked
 	failed    error
 	rolled    model.Offset
+	sync      bool
 }
 
 // Open makes the replica of a log and loads its producers. It has no role yet.

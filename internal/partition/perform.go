@@ -88,6 +88,9 @@ func (p *Partition) Perform(ready *purgatory.Ready) {
 	if p.storage == nil {
 		return
 	}
+	if n.sync {
+		p.storage.SyncSoon(p)
+	}
 	if n.rolled != model.NoOffset {
 		p.storage.Rolled(p, n.rolled)
 	}

@@ -109,7 +109,7 @@ func (p *Partition) BecomeLeader(s State) error {
 	core, eff := replica.NewLeader(replica.LeaderOptions{
 		Self: p.self, Epoch: s.LeaderEpoch, Assignment: s.assignment(),
 		LagTimeMax: set.LagTimeMax, FlushGate: set.FlushOnAck, Brokers: p.brokers,
-		LogEnd: end, Flushed: p.log.Flushed(), HighWatermark: p.HighWatermark(), Previous: previous,
+		LogEnd: end, Flushed: p.log.Durable(), HighWatermark: p.HighWatermark(), Previous: previous,
 	}, p.now())
 	core.SetOwnThrottles(set.ThrottledFollowers)
 	p.noteTenureLocked(s, end)
@@ -131,12 +131,12 @@ func (p *Partition) BecomeLeader(s State) error {
 	return nil
 }
 
-// flushBacklogLocked requests a flush of what the log held before this leader began to flush
+// flushBacklogLocked requests a sync of what the log held before this replica began to flush
 // on acknowledgement. After a crash the recovery point is old, and the high watermark would
 // wait at it until the next append or Tick.
 func (p *Partition) flushBacklogLocked() {
 	if p.flushLostLocked() {
-		p.mu.pending.rolled, p.mu.pending.any = p.mu.leo, true
+		p.mu.pending.sync, p.mu.pending.any = true, true
 	}
 }
 
@@ -183,7 +183,7 @@ func (p *Partition) follow(s State) {
 	set := p.settings.Load()
 	core := replica.NewFollower(replica.FollowerOptions{
 		Leader: s.Leader, Epoch: s.LeaderEpoch, LogStart: p.log.Start(), LogEnd: p.mu.leo,
-		Flushed: p.log.Flushed(), HighWatermark: p.HighWatermark(), FlushGate: set.FlushOnAck,
+		Flushed: p.log.Durable(), HighWatermark: p.HighWatermark(), FlushGate: set.FlushOnAck,
 	})
 	if led := p.LedEpoch(); led != model.NoLeaderEpoch && led == p.mu.role.leaderEpoch() {
 		p.mu.deposedAt = p.now()
@@ -196,6 +196,7 @@ func (p *Partition) follow(s State) {
 	p.setAssignmentLocked(s)
 	p.tellLocked(e)
 	p.loseWaitsLocked()
+	p.flushBacklogLocked() // now, or after a crash the fetch loop would sync its partitions one by one
 }
 
 // admitState refuses a role under an epoch that has passed, or of an offline replica.

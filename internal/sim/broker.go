@@ -21,6 +21,7 @@ import (
 	"tidemark/internal/replica"
 	"tidemark/internal/session"
 	"tidemark/internal/vfs"
+	"tidemark/internal/wal"
 )
 
 func dur(ns int64) time.Duration { return time.Duration(ns) }
@@ -45,7 +46,8 @@ type broker struct {
 	dir      model.DirectoryID
 	observed strictObserver // its quorum-state
 	disk     disk
-	proofs   map[model.TopicPartition]bool // replicas that acknowledged only flushed records
+	wal      *wal.WAL // nil unless the world flushes on acknowledgement
+	replayed map[string]model.Offset
 	wall     wallClock
 	lossy    bool // lost data since it was last registered: no complete candidate
 
@@ -91,7 +93,7 @@ func newBroker(w *World, id int) *broker {
 	b := &broker{
 		node: node{id: id, name: fmt.Sprintf("b%d", id)}, w: w, fs: vfs.NewMem(), dir: w.newID(),
 		previous: model.NoBrokerEpoch, purgatory: purgatory.New(1 << 20), lastEnds: map[part]model.Offset{},
-		flushed: map[part]model.Offset{}, proofs: map[model.TopicPartition]bool{}, stored: map[model.TopicPartition]model.Offset{},
+		flushed: map[part]model.Offset{}, stored: map[model.TopicPartition]model.Offset{},
 	}
 	b.observed.self, b.disk.w = id, w
 	b.skew = w.rng.Int64N(2*w.cfg.Skew+1) - w.cfg.Skew
@@ -128,6 +130,9 @@ func (b *broker) start() {
 	w.after(w.upTo(20*ms), &b.node, "observe", b.observe)
 	w.after(w.upTo(20*ms), &b.node, "register", b.register)
 	w.every(second, &b.node, "checkpoint", b.checkpoint)
+	if w.cfg.FlushOnAck {
+		w.every(700*ms, &b.node, "wal", b.checkpointWAL)
+	}
 	w.every(w.cfg.LagMax/2, &b.node, "tick", b.tick)
 	if w.cfg.Tiered {
 		w.every(200*ms, &b.node, "tiers", b.manageTiers)
@@ -157,6 +162,7 @@ func (b *broker) readDisk() {
 	b.starts = read(commitlog.LogStartCheckpoint)
 	b.points = read(commitlog.RecoveryPointCheckpoint)
 	b.cleaned = read(commitlog.CleanerCheckpoint)
+	b.openWAL()
 }
 
 // die ends the process; what of the unsynced bytes survives is in percent.
@@ -170,7 +176,7 @@ func (b *broker) die(percent int) {
 		b.flushed[h.part], b.stored[h.tp] = h.flushed(), h.storedEnd()
 		b.lastEnds[h.part] = h.p.Log().End()
 		if b.w.cfg.FlushOnAck && percent < 100 {
-			b.lastEnds[h.part] = max(h.p.Log().Flushed(), h.kept)
+			b.lastEnds[h.part] = max(h.p.Log().Durable(), h.kept)
 		}
 	}
 	if percent < 100 { // the machine has lost its memory, not only a process its life
@@ -211,6 +217,9 @@ func (b *broker) closeCleanly() {
 		if b.trouble("close", h.p.Close(true)) {
 			return
 		}
+	}
+	if b.wal != nil {
+		b.trouble("drain", b.wal.Drain())
 	}
 	b.checkpointAll()
 	if b.disk.failed != nil || b.trouble("clean shutdown", commitlog.WriteCleanShutdown(b.io, logDir, b.shutdownEpoch())) {

@@ -55,7 +55,7 @@ type hosted struct {
 
 // flushed is what has to be there after a crash.
 func (h *hosted) flushed() model.Offset {
-	if at := h.p.Log().Flushed(); !h.emptying && at > h.p.LogStart() {
+	if at := h.p.Log().Durable(); !h.emptying && at > h.p.LogStart() {
 		if h.b.w.cfg.forksCompactedLogs() { // no file records a gap at the end
 			return min(at, h.storedEnd())
 		}
@@ -141,7 +141,7 @@ func (b *broker) open(tp model.TopicPartition, id model.TopicID) *hosted {
 		Delays: &b.health.delays, Journal: b.health.journal(), Remote: manager, Progress: b.progress,
 		LogOptions: commitlog.Options{
 			FS: b.io, Dir: dir, Config: o, LogStart: b.starts[tp], RecoveryPoint: b.points[tp], Cleaned: b.cleaned[tp], Clean: b.clean,
-			Now: b.time, Files: b.files,
+			Now: b.time, Files: b.files, UsesWAL: b.w.cfg.FlushOnAck,
 		},
 	})
 	// A log that was truncated to a log start offset inside a batch is empty, but its files end below that offset.
@@ -324,7 +324,7 @@ func (b *broker) drop(h *hosted) {
 // forget drops what the checkpoints say.
 func (b *broker) forget(tp model.TopicPartition) {
 	delete(b.marks, tp)
-	delete(b.proofs, tp)
+	delete(b.replayed, tp.String())
 	delete(b.starts, tp)
 	delete(b.points, tp)
 	delete(b.cleaned, tp)
@@ -339,30 +339,17 @@ func (b *broker) perform(h *hosted) {
 	ready.Run()
 }
 
-// flush syncs a log now, if acknowledgement waits for that.
-func (b *broker) flush(h *hosted) {
-	if !b.w.cfg.FlushOnAck {
-		return
-	}
-	end := h.p.Log().End()
-	if b.trouble("flush", h.p.Log().Flush(end)) {
-		return
-	}
-	h.p.Flushed(h.p.Log().Flushed())
-}
-
 // Rolled implements partition.Storage. A leader's log is flushed only when the partition asks.
 func (b *broker) Rolled(p *partition.Partition, upTo model.Offset) {
-	delay := b.w.cfg.Disk
-	switch {
-	case b.w.cfg.Backlogged:
+	var delay int64
+	if b.w.cfg.Backlogged {
 		delay = 10*second + b.w.upTo(10*second)
-	case !b.w.cfg.FlushOnAck:
+	} else {
 		delay = b.w.upTo(second)
 	}
 	b.w.after(delay, &b.node, "flushed", func() {
 		if h := b.find(p.TP()); h != nil && h.p == p && !b.trouble("flush", p.Log().Flush(min(upTo, p.Log().End()))) {
-			p.Flushed(p.Log().Flushed())
+			p.Synced()
 			b.perform(h)
 		}
 	})

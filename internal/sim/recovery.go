@@ -13,16 +13,19 @@ import (
 // calls them where package broker does.
 
 func (h *hosted) openRecovery() {
-	b := h.b
+	b, log := h.b, h.p.Log()
 	h.missing = model.NoOffset
 	if hw := b.marks[h.tp]; h.p.LogEnd() < hw {
 		h.missing = hw
 		b.w.rare.hit(BelowOwnHighWatermark)
 	}
 	h.recovery = recovery.Open(recovery.Startup{
-		Self: model.BrokerID(b.id), CleanShutdown: b.previous != model.NoBrokerEpoch, FlushedOnAck: b.proofs[h.tp], MissingUpTo: h.missing,
+		Self: model.BrokerID(b.id), CleanShutdown: b.previous != model.NoBrokerEpoch, MissingUpTo: h.missing,
+		FlushedOnAck: !b.clean && log.HasProof() && log.End() >= b.replayed[h.tp.String()],
 	})
-	b.proofs[h.tp] = h.recovery.Proof() == recovery.FlushedOnAck
+	if h.recovery.Proof() == recovery.NoProof {
+		b.trouble("revoke the proof", log.RevokeProof())
+	}
 }
 
 func (h *hosted) incomplete() recovery.Incomplete {
@@ -56,8 +59,8 @@ func (h *hosted) observe(m *metadata.Partition) {
 		h.recovered()
 	}
 	h.recovery.Observe(m)
-	if b := h.b; b.w.cfg.FlushOnAck && h.recovery.InSync() && !b.proofs[h.tp] {
-		b.proofs[h.tp] = !b.trouble("flush", h.p.Log().Flush(h.p.Log().End()))
+	if b := h.b; b.w.cfg.FlushOnAck && h.recovery.InSync() && !h.p.Log().HasProof() {
+		b.trouble("grant the proof", h.p.Log().GrantProof(func() bool { return true }))
 	}
 }
 

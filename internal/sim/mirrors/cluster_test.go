@@ -269,6 +269,7 @@ func (b *broker) BrokerStatus(id model.BrokerID) replica.BrokerStatus {
 }
 
 func (b *broker) Propose(_ *partition.Partition, c *replica.ISRChange) { b.proposal = c }
+func (b *broker) SyncSoon(*partition.Partition)                        {}
 func (b *broker) Rolled(*partition.Partition, model.Offset)            {}
 func (b *broker) Failed(_ *partition.Partition, err error)             { b.c.w.must(err) }
 func (b *broker) Suspect(*partition.Partition, model.Offset, string)   {}
