@@ -142,7 +142,8 @@ func (l *Log) planEntry(r *wal.Round) (wal.Entry, *walHold, Staging) {
 	hold.upTo = tail.pos()
 	hold.h.acquire()
 	return wal.Entry{
-		Token: w.mu.token, Segment: s.base, End: s.base + model.Offset(tail.rel()), Position: uint32(w.mu.position), Length: uint32(length),
+		Token: w.mu.token, Segment: s.base, End: s.base + model.Offset(tail.rel()),
+		Position: uint32(w.mu.position), Length: uint32(length),
 	}, hold, Staged
 }
 

@@ -135,7 +135,8 @@ func TestReplayUndoesNoOtherChange(t *testing.T) {
 			for _, to := range []string{"/e/a-0", walRoot + "/a-0"} {
 				mirror := l.NewMirror(to + ".future")
 				must(t, l.fs.MkdirAll(to+".future"))
-				must(t, mirror.Switch(Relocation{Dir: to, Trash: l.Dir() + ".old", MaxBacklog: 1 << 20, Admit: func(int64) error { return nil }}))
+				admit := func(int64) error { return nil }
+				must(t, mirror.Switch(Relocation{Dir: to, Trash: l.Dir() + ".old", MaxBacklog: 1 << 20, Admit: admit}))
 			}
 			must(t, l.GrantProof(func() bool { return true }))
 			_, err := l.TruncateTo(1)

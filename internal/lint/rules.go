@@ -33,7 +33,7 @@ var sameLayer = map[string][]string{
 
 	"share/sharecoord": {"purgatory", "partition", "corehost"}, "api/sharestate": {"api"},
 	"share": {"share/sharestate", "share/shareconfig"}, "share/sharefetch": {"purgatory", "partition"}, "api/share": {"api"},
-	"commitlog": {"vfs"}, "lostfound": {"vfs"}, "wire": {"vfs"}, "peer": {"wire", "environ", "netdial"},
+	"commitlog": {"vfs", "wal"}, "wal": {"vfs"}, "lostfound": {"vfs"}, "wire": {"vfs"}, "peer": {"wire", "environ", "netdial"},
 	"environ": {"vfs", "netdial"}, "objstore": {"netdial"}, "serde": {"netdial"},
 	"purgatory": {"journal"}, "session": {"journal"},
 	"partition":   {"journal", "purgatory", "session"},

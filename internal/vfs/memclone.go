@@ -16,7 +16,8 @@ func (copies nodeCopies) of(n *memNode) *memNode {
 	if n == nil || copies[n] != nil {
 		return copies[n]
 	}
-	c := &memNode{mod: n.mod, data: slices.Clone(n.data), synced: slices.Clone(n.synced), same: n.same, changedEnd: n.changedEnd, dir: n.dir}
+	c := &memNode{mod: n.mod, data: slices.Clone(n.data), synced: slices.Clone(n.synced), dir: n.dir,
+		same: n.same, changedEnd: n.changedEnd}
 	copies[n] = c
 	if n.dir {
 		c.entries, c.durable = copies.ofAll(n.entries), copies.ofAll(n.durable)
