@@ -58,9 +58,16 @@ bench-volume: build ## Measure brokers that their disks limit, beside Apache Kaf
 	$(RUN) -systems tidemark,kafka -scenarios volume -rounds 1 -heat 120 -warmup 2 -seconds 60 -disk $(DISK) \
 		-json bin/bench-volume.json -publish volume $(BENCH)
 
-bench-flush: build ## Measure the cost of flush.messages=1 on the disk of DIR
-	$(RUN) -systems tidemark,kafka -dir $(or $(DIR),/var/tmp) -rounds 1 -heat 30 -warmup 2 -seconds 6 -max-mb 1000 \
-		-scenarios produce-1m,produce-16k,one-1,produce-1m-flush,produce-16k-flush,one-1-flush -json bin/bench-flush.json $(BENCH)
+# Two minutes include the checkpoints of the write-ahead log.
+FLUSH = $(RUN) -systems tidemark -rounds 1 -warmup 2 -seconds 120
+bench-flush: build ## Compare the default with a topic that does not flush, on the disk of DIR
+	$(FLUSH) -dir $(or $(DIR),/var/tmp) -json bin/bench-flush.json \
+		-scenarios flush-6p,flush-100p,flush-1000p,flush-6p-full,flush-100p-full,flush-1000p-full $(BENCH)
+
+bench-flush-volume: build ## The same on limited volumes; needs root
+	$(FLUSH) -disk $(DISK) -json bin/bench-flush-volume.json -scenarios volume-flush-6p,volume-flush-100p,volume-flush-1000p $(BENCH)
+	$(FLUSH) -disk $(DISK) -json bin/bench-flush-volume-full.json \
+		-scenarios volume-flush-6p-full,volume-flush-100p-full,volume-flush-1000p-full $(BENCH)
 
 # Apache Kafka needs no warm-up here: its published figures are session timeouts and memory.
 bench-core: build ## Measure startup, idle memory, restarts and leader failover

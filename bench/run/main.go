@@ -202,7 +202,7 @@ func choose(names string) ([]string, error) {
 		switch {
 		case slices.Contains(want, s.name), slices.Contains(want, "default") && !s.extra,
 			slices.Contains(want, "all") && s.suite == "" && s.name != referenceScenario && s.name != reconnectScenario,
-			s.suite != "" && slices.Contains(want, s.suite),
+			s.suite != "" && slices.Contains(want, s.suite) && !isVolumeFlush(s.name),
 			strings.HasPrefix(s.name, tieredGroup) && slices.Contains(want, tieredGroup):
 			out = append(out, s.name)
 		}

@@ -51,19 +51,12 @@ func (l load) scenario(name, title string) scenario {
 	return scenario{name: name, title: title, brokers: l.onBrokers, ceiling: l.onCeiling}
 }
 
-// flushed is the scenario of that name with flush.messages=1.
-func (l load) flushed(name string) scenario {
-	tp := topic("flush", l.partitions, l.rf)
-	tp.Flush = true
-	return scenario{name: name + "-flush", title: name + " with flush.messages=1; needs -dir on a real disk", extra: true,
-		brokers: func(ctx context.Context, t *turn) (metrics, error) { return l.onTopic(ctx, t, tp) }}
-}
-
 // scenarios lists all, in the order in which they run: what needs an untouched
 // cluster first, what kills nodes last.
 func scenarios() []scenario {
-	return slices.Concat(basicScenarios(), clientScenarios(), distanceScenarios(), tieredScenarios(), mirrorScenarios(),
-		shareScenarios(), volumeScenarios(), pinnedScenarios(), brokerScenarios(), faultScenarios())
+	return slices.Concat(basicScenarios(), clientScenarios(), flushScenarios(), distanceScenarios(), tieredScenarios(),
+		mirrorScenarios(), shareScenarios(), volumeScenarios(), volumeFlushScenarios(),
+		pinnedScenarios(), brokerScenarios(), faultScenarios())
 }
 
 func basicScenarios() []scenario {
@@ -81,9 +74,6 @@ func basicScenarios() []scenario {
 		load{1, 1, 1, 1 << 20, 5}.scenario("produce-rf1", "produce, RF 1, acks=1, 1 partition, 1 MiB batches, 5 in flight"),
 		load{1, 3, -1, 1, 5}.scenario("one-5", "one record a batch, RF 3, acks=all, 1 partition, 5 in flight"),
 		load{1, 3, -1, 1, 1}.scenario("one-1", "one record a batch, RF 3, acks=all, 1 partition, 1 in flight"),
-		load{1, 3, -1, 1 << 20, 5}.flushed("produce-1m"),
-		load{6, 3, -1, 16 << 10, 5}.flushed("produce-16k"),
-		load{1, 3, -1, 1, 1}.flushed("one-1"),
 		{name: "consume", title: "consume what was just produced, 6 partitions, raw", brokers: consume, ceiling: consumeCeiling},
 		{name: "e2e-1p", title: "end to end, 10,000 msg/s of 1 KiB, 1 partition, RF 3, acks=all, no linger (franz-go)",
 			brokers: endToEnd(1), ceiling: endToEndCeiling(1)},

@@ -86,6 +86,9 @@ func (o options) volumeBytes() int64 {
 	if o.choosesAny("volume-write", "volume-70") { // what writeTopic retains, and 20 s until a deleted segment is gone
 		size = max(size, (3*o.volume.cacheMB+20*o.volume.mbps)*1e6)
 	}
+	if slices.ContainsFunc(o.scenarios, isVolumeFlush) {
+		size += 6e9 // two segments for each of 1,000 partitions, and those that await deletion
+	}
 	if o.needsHistory() {
 		size += o.historyBytes()
 	}
