@@ -78,6 +78,9 @@ func (b *Broker) Close(clean bool, epoch model.BrokerEpoch) {
 	}
 	b.disks.Close(clean, epoch)
 	b.tasks.Wait()
+	if clean {
+		b.proofs.removeFile()
+	}
 }
 
 // Abandon prepares the exit after a fatal error. If the broker has opened no log yet, it opens none

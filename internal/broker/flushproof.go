@@ -7,18 +7,23 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
+	"tidemark/internal/metadata"
 	"tidemark/internal/recovery"
 	"tidemark/internal/vfs"
 )
 
-// FlushProofFile, in the state directory, is empty, and the proofs of the replicas count only while it is there. An operator
-// deletes it after restoring a snapshot. Release 0.7 lists its own proofs in it. It does not replay the write-ahead log, so
-// it must find none.
+// FlushProofFile, in the state directory, is empty, and the proofs of the replicas count only while it is there. A clean
+// shutdown removes it, so that a cold copy of the node proves nothing. An operator removes it after restoring a snapshot.
+// Release 0.7 lists its own proofs in it. It does not replay the write-ahead log, so it must find none.
 const FlushProofFile = "flushed-replicas"
 
 // proofWorkers is how many proofs change concurrently, so that the file system combines their syncs.
 const proofWorkers = 32
+
+// confirmWait is how long a restarted broker's replicas get to rejoin the ISR. Until then, a crash leaves no proofs.
+const confirmWait = 10 * time.Second
 
 // flushProofs decides which replicas have the proof that they have acknowledged only durable records. After a crash those
 // remain electable. The topic's configuration alone proves nothing, since flush.messages may have changed after the records
@@ -32,6 +37,8 @@ type flushProofs struct {
 	mu      struct {
 		sync.Mutex
 		waiting map[*hosted]struct{}
+		// unconfirmed have a proof from before a startup without FlushProofFile. It is nil once the file exists.
+		unconfirmed map[*hosted]struct{}
 	}
 }
 
@@ -47,47 +54,66 @@ func openFlushProofs(b *Broker) *flushProofs {
 
 func (f *flushProofs) path() string { return filepath.Join(f.b.cfg.StateDir, FlushProofFile) }
 
-// proves reports whether a replica that is being loaded has a proof from a process that crashed. A directory that was closed
-// cleanly may be an old copy, which the broker epoch reveals.
-func (f *flushProofs) proves(h *hosted) bool {
-	return f.trusted && !h.Dir().WasClosedCleanly() && h.P.Log().HasProof()
+// proves reports whether a replica that is being loaded has its proof. One that was moved by hand may have left entries behind in
+// the write-ahead log of its assigned directory.
+func (f *flushProofs) proves(h *hosted, mp *metadata.Partition) bool {
+	assigned := mp.Dir(f.b.cfg.Self)
+	inPlace := assigned == h.Dir().ID || assigned.IsReserved()
+	return f.trusted && inPlace && h.P.Log().HasProof()
 }
 
-// loaded revokes the proofs that no longer hold, before any replica takes a role.
+// loaded runs before any replica takes a role.
 func (f *flushProofs) loaded(all []*hosted) {
-	forEachConcurrently(slices.DeleteFunc(slices.Clone(all), func(h *hosted) bool {
-		return f.trusted && h.P.Log().HasProof() && h.recovery.Proof() != recovery.NoProof && h.P.Settings().FlushOnAck
-	}), (*hosted).RevokeProof)
-	if !f.trusted && f.b.cfg.StateDir != "" {
-		f.resetFile()
-	}
-	f.trusted = false
-}
-
-func (f *flushProofs) resetFile() {
-	cfg := &f.b.cfg
-	if vfs.WriteFileAtomic(vfs.WithoutReserve(cfg.FS), f.path(), nil) == nil { // a full disk must not stall the startup
+	if f.trusted {
+		f.trusted = false
+		forEachConcurrently(slices.DeleteFunc(slices.Clone(all), func(h *hosted) bool {
+			return h.recovery.Proof() == recovery.FlushedOnAck && h.P.Settings().FlushOnAck
+		}), (*hosted).RevokeProof)
 		return
 	}
-	err := cfg.FS.Remove(f.path()) // no proof is always safe
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
+	if f.b.cfg.StateDir == "" {
+		return
+	}
+	f.removeFile()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.unconfirmed = map[*hosted]struct{}{}
+	for _, h := range f.holders(all) {
+		f.mu.unconfirmed[h] = struct{}{}
+	}
+	f.wake()
+}
+
+// removeFile durably voids all proofs.
+func (f *flushProofs) removeFile() {
+	cfg := &f.b.cfg
+	if cfg.StateDir == "" {
+		return
+	}
+	err := cfg.FS.Remove(f.path())
+	if err == nil || errors.Is(err, fs.ErrNotExist) { // a killed process may not have synced its removal
 		err = cfg.FS.SyncDir(cfg.StateDir)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Log.Error("cannot reset the list of flushed replicas; delete it before the next startup", "file", f.path(), "error", err)
+		cfg.Log.Error("cannot remove the list of flushed replicas; delete it before the next startup", "file", f.path(), "error", err)
 	}
 }
 
 // grant gives a replica its proof in the background, if it qualifies.
 func (f *flushProofs) grant(h *hosted) {
 	qualifies := h.P.Settings().FlushOnAck && h.recovery.InSync() && !h.lacksRecords()
-	if !qualifies || f.b.cfg.StateDir == "" || h.P.Log().HasProof() {
+	if !qualifies || f.b.cfg.StateDir == "" {
 		return
 	}
 	h.proofDue.Store(true)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	delete(f.mu.unconfirmed, h)
 	f.mu.waiting[h] = struct{}{}
+	f.wake()
+}
+
+func (f *flushProofs) wake() {
 	select {
 	case f.kick <- struct{}{}:
 	default:
@@ -113,22 +139,54 @@ func (f *flushProofs) revoke(replicas []*hosted) {
 }
 
 func (f *flushProofs) run() {
+	var deadline <-chan time.Time
 	for {
+		late := false
 		select {
 		case <-f.b.ctx.Done():
 			return
 		case <-f.kick:
+		case <-deadline:
+			late, deadline = true, nil
+		}
+		if !f.restoreFile(late) && deadline == nil {
+			deadline = time.After(confirmWait)
 		}
 		f.mu.Lock()
 		waiting := slices.Collect(maps.Keys(f.mu.waiting))
 		clear(f.mu.waiting)
 		f.mu.Unlock()
+		waiting = slices.DeleteFunc(waiting, func(h *hosted) bool { return h.P.Log().HasProof() })
 		forEachConcurrently(waiting, func(h *hosted) {
 			if f.b.ctx.Err() == nil {
 				h.GrantProof(h.proofDue.Load)
 			}
 		})
 	}
+}
+
+// restoreFile makes the proofs count again once none is left from before the startup: each is confirmed by the replica's return
+// to the ISR, or revoked when that is late. A restart thus rewrites no proof. It returns false if it must be called again.
+func (f *flushProofs) restoreFile(late bool) bool {
+	f.mu.Lock()
+	unconfirmed := f.mu.unconfirmed
+	if unconfirmed == nil || len(unconfirmed) > 0 && !late {
+		f.mu.Unlock()
+		return unconfirmed == nil
+	}
+	f.mu.unconfirmed = nil
+	f.mu.Unlock()
+	forEachConcurrently(slices.Collect(maps.Keys(unconfirmed)), (*hosted).RevokeProof)
+	if f.b.ctx.Err() != nil { // the shutdown may have kept a proof from being revoked
+		return true
+	}
+	if vfs.WriteFileAtomic(vfs.WithoutReserve(f.b.cfg.FS), f.path(), nil) == nil {
+		return true
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.unconfirmed = map[*hosted]struct{}{} // the disk may be full
+	return false
 }
 
 func forEachConcurrently(replicas []*hosted, do func(*hosted)) {

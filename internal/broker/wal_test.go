@@ -73,12 +73,15 @@ func TestProofAfterAPowerCut(t *testing.T) {
 		"an operator has restored a snapshot": {end: 3, after: func(t *testing.T, m *vfs.Mem) {
 			noError(t, m.Remove("state/"+FlushProofFile))
 		}},
+		"a cold copy is started, and killed before it has caught up": {end: 3, before: func(_ *testing.T, n *node) {
+			n.Broker.Close(true, 1)
+		}},
 		"release 0.7 has listed its own proofs": {end: 3, after: func(t *testing.T, m *vfs.Mem) {
 			noError(t, vfs.WriteFile(m, "state/"+FlushProofFile, []byte("directory topic 0\n")))
 		}},
 		"the log ends before its last entry": {end: 0,
 			before: func(t *testing.T, n *node) {
-				pass(2 * time.Minute) // the first records leave the write-ahead log
+				pass(70 * time.Second) // the first records leave the write-ahead log
 				n.acknowledge(t, 1)
 			},
 			after: func(t *testing.T, m *vfs.Mem) {
@@ -100,16 +103,60 @@ func TestProofAfterAPowerCut(t *testing.T) {
 				if m = m.CrashClone(0, 0); c.after != nil {
 					c.after(t, m)
 				}
-				for range 2 { // a second crash brings no proof back
-					startDurable(t, m, model.NoBroker).wantProof(t, c.end, c.proof)
-					if list, err := vfs.ReadFile(m, "state/"+FlushProofFile); err != nil || len(list) > 0 {
-						t.Fatalf("release 0.7 would find the proofs %q: %v", list, err)
+				for _, uptime := range []time.Duration{0, time.Minute, 0} { // further crashes bring no proof back
+					if n = startDurable(t, m, model.NoBroker); !n.startedClean() {
+						n.wantProof(t, c.end, c.proof)
 					}
+					if list, _ := vfs.ReadFile(m, "state/"+FlushProofFile); len(list) > 0 {
+						t.Fatalf("release 0.7 would find the proofs %q", list)
+					}
+					pass(uptime)
 					m = m.CrashClone(0, 0)
 				}
 			})
 		})
 	}
+}
+
+func TestProofCountsAgainAfterACleanRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := vfs.NewMem()
+		startDurable(t, m, 1).Broker.Close(true, 1)
+		startDurable(t, m, 1).acknowledge(t, 3)
+		startDurable(t, m.CrashClone(0, 0), model.NoBroker).wantProof(t, 3, recovery.FlushedOnAck)
+	})
+}
+
+func TestReplicaThatWasMovedByHandHasNoProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := vfs.NewMem()
+		startDurable(t, m, 1).acknowledge(t, 3)
+		m = m.CrashClone(0, 0)
+		n := start(t, m, 1, func(c *Config) { c.StateDir = "state" })
+		defer n.Broker.Close(false, 1)
+		moved := part("a", 0, model.NoBroker, 1)
+		moved.Dirs = []model.DirectoryID{dirID(2)}
+		n.apply(t, true, append(cluster(), topic("a"), topicSet("a", "flush.messages", "1"), moved)...)
+		if n.at(t, "a", 0).Log().HasProof() {
+			t.Fatal("the replica has kept its proof")
+		}
+	})
+}
+
+func TestCorruptionInAQuietLogIsNoTornWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := vfs.NewMem()
+		startDurable(t, m, 1).acknowledge(t, 3)
+		pass(8 * time.Minute)
+		m = m.CrashClone(0, 0)
+		f, err := m.Open(firstSegment)
+		noError(t, err)
+		_, err = f.WriteAt([]byte("rot"), 30)
+		noError(t, err)
+		if end := startDurable(t, m, model.NoBroker).at(t, "a", 0).LogEnd(); end != 3 {
+			t.Fatalf("the log was truncated to %d", end)
+		}
+	})
 }
 
 func TestRecordsThatCannotBeReplayedGoToLostFound(t *testing.T) {

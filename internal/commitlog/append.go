@@ -172,7 +172,9 @@ func (l *Log) writeAt(s *segment, f vfs.File, p []byte, size int64) error {
 		return err
 	}
 	s.allocated = min(s.allocated, size)
-	s.syncedBytes.Store(0) // so that the next flush syncs the new length
+	// A sync may have stored the removed part, so the next one must store the new length.
+	s.syncedBytes.Store(0)
+	l.wal.stop()
 	return fmt.Errorf("%d bytes at %d: %w: %w", len(p), l.End(), ErrFull, full)
 }
 

@@ -13,7 +13,7 @@ import (
 func (l *Log) Durable() model.Offset { return max(model.Offset(l.wal.durable.Load()), l.Flushed()) }
 
 // Sync moves Durable to the log end by syncing the segments. Unlike Flush, it leaves the indexes and the leader epochs to
-// recovery, and does not wait for a running Flush or RestartPoint. Appends go on meanwhile. Errors are those of Flush.
+// recovery, and runs beside a Flush or RestartPoint. Appends go on meanwhile. Errors are those of Flush.
 func (l *Log) Sync() error {
 	if l.End() <= l.Durable() {
 		return nil
@@ -66,12 +66,13 @@ func (l *Log) beginSync() (directSync, error) {
 // runSync returns false if a segment has left the log. Its removal may not be durable yet, so the sync has to start again.
 func (l *Log) runSync(job directSync) (bool, error) {
 	for _, s := range job.segments {
-		if s.syncedBytes.Load() >= s.size() {
+		size := s.size()
+		if s.syncedBytes.Load() >= size {
 			continue
 		}
 		h, err := s.file()
 		if err == nil {
-			err = s.syncData(h)
+			err = s.syncData(h, size)
 			h.release()
 		}
 		if err != nil {
@@ -120,13 +121,13 @@ func (l *Log) finishSync(job directSync, complete bool, err error) (done bool, _
 	return true, nil
 }
 
-// syncData syncs the batches of the segment, but not its indexes. It remembers a failure, because the kernel reports it only
-// once, and another goroutine's sync must not succeed in its place.
-func (s *segment) syncData(h *handle) error {
+// syncData syncs the first size bytes of the segment, but not its indexes. The caller reads size before it takes h, which
+// a move to another directory can leave behind. A failure is remembered, because the kernel reports it only once, and another
+// goroutine's sync must not succeed in its place.
+func (s *segment) syncData(h *handle, size int64) error {
 	h.syncing <- struct{}{}
 	defer func() { <-h.syncing }()
-	size := s.size()
-	if covered := size > 0 && s.syncedBytes.Load() == size; covered || h.syncErr != nil {
+	if covered := size > 0 && s.syncedBytes.Load() >= size; covered || h.syncErr != nil {
 		return h.syncErr
 	}
 	s.wroteBack(size)

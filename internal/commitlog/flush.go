@@ -160,13 +160,14 @@ func gone(s *segment, err error) bool {
 }
 
 func (s *segment) sync() error {
+	size := s.size()
 	h, err := s.file()
 	if err != nil {
 		return err
 	}
 	defer h.release()
 	s.startIndexWriteBack()
-	if err := s.syncData(h); err != nil {
+	if err := s.syncData(h, size); err != nil {
 		return err
 	}
 	return s.syncIndexes()

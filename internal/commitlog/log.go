@@ -184,6 +184,9 @@ func (l *Log) usable() error {
 	if l.closed.Load() {
 		return ErrClosed
 	}
+	if l.mu.failed == nil && l.wal.abandoned.Load() {
+		return errAbandoned
+	}
 	return l.mu.failed
 }
 

@@ -16,6 +16,8 @@ const directBytes = 128 << 10
 // Log.mu, which can be held during I/O.
 type walState struct {
 	durable atomic.Int64 // changed with mu held
+	// abandoned: the write-ahead log was closed with live entries, which can no longer be synced and voided.
+	abandoned atomic.Bool
 
 	mu struct { // a leaf
 		sync.Mutex

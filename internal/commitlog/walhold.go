@@ -54,11 +54,23 @@ func (h *walHold) StartSync() {
 
 // Sync implements wal.Hold.
 func (h *walHold) Sync() error {
+	size := h.s.size()
 	if !h.acquireUnsynced() {
 		return nil
 	}
 	defer h.h.release()
-	return h.s.syncData(h.h)
+	return h.s.syncData(h.h, size)
+}
+
+// Abandon implements wal.Hold.
+func (h *walHold) Abandon() {
+	w := &h.l.wal
+	w.mu.Lock()
+	if slices.Contains(w.mu.holds, h) {
+		w.abandoned.Store(true)
+	}
+	w.mu.Unlock()
+	h.Release()
 }
 
 // Release implements wal.Hold.

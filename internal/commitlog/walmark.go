@@ -31,6 +31,8 @@ const (
 	markFormat = markPrefix + "%016x.%d" + deletedSuffix
 )
 
+var errAbandoned = fmt.Errorf("the write-ahead log is closed: %w", ErrIO)
+
 // walMark is the zero value if the log has no mark, as on a full disk.
 type walMark struct {
 	token uint64
@@ -112,19 +114,27 @@ func (l *Log) setMark(m walMark) {
 // prepareView must precede every change of the view to next in which a segment leaves the log (rule 3). The caller holds mu
 // until it has published next.
 func (l *Log) prepareView(next []*segment) error {
-	if !l.wal.stopUnlessKept(l.active(), next) {
-		return nil
+	if l.wal.stopUnlessKept(l.active(), next) {
+		return l.voidEntries()
 	}
-	return l.voidEntries()
+	return l.checkAbandoned()
 }
 
 // voidEntries ends the life of the log's entries, if it has any. The caller holds mu.
 func (l *Log) voidEntries() error {
 	holds := l.wal.stop()
 	if len(holds) == 0 {
-		return nil
+		return l.checkAbandoned()
 	}
 	return l.renewMark(holds, l.mu.mark.proof)
+}
+
+// checkAbandoned follows a look at the holds, which Abandon may have removed unsynced.
+func (l *Log) checkAbandoned() error {
+	if l.wal.abandoned.Load() {
+		return errAbandoned
+	}
+	return nil
 }
 
 func (l *Log) renewMark(holds []*walHold, proof bool) error {
@@ -132,6 +142,9 @@ func (l *Log) renewMark(holds []*walHold, proof bool) error {
 		if err := h.Sync(); err != nil {
 			return err
 		}
+	}
+	if err := l.checkAbandoned(); err != nil {
+		return err
 	}
 	if err := l.replaceMark(newMark(proof)); err != nil {
 		return err

@@ -226,6 +226,19 @@ func TestFailedSyncKeepsTheWAL(t *testing.T) {
 	}
 }
 
+func TestClosedWALKeepsItsEntriesLive(t *testing.T) {
+	m, files := newMem(t), NewFiles(16)
+	n := provenNode(t, m, walSetup{files: files}, 3)
+	n.wal.Close()
+	_, err := n.logs["a-0"].TruncateTo(1)
+	wantErr(t, err, ErrIO)
+	wantErr(t, n.logs["a-0"].RevokeProof(), ErrIO)
+	if files.pinned.Load() != 0 {
+		t.Error("a segment stays open")
+	}
+	afterPowerCut(t, m).wantLog(t, 3, true)
+}
+
 func TestFullWALFallsBackToDirectSyncs(t *testing.T) {
 	for name, setup := range map[string]walSetup{
 		"no checkpoint": {fileBytes: 16 << 10},

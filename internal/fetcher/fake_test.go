@@ -85,6 +85,7 @@ type fakeReplica struct {
 	late      []string          // calls that came too late
 	unflushed error             // what AwaitFlush returns
 	slow      time.Duration     // how long AwaitFlush takes
+	synced    []model.Offset    // the log end at each AwaitFlush that had something to sync
 }
 
 func (r *fakeReplica) check(e model.LeaderEpoch) error {
@@ -144,6 +145,9 @@ func (r *fakeReplica) AwaitFlush() error {
 	<-time.After(slow)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if n := len(r.synced); n == 0 || r.synced[n-1] != r.log.end() {
+		r.synced = append(r.synced, r.log.end())
+	}
 	return r.unflushed
 }
 

@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -128,4 +129,24 @@ func TestLateAcknowledgementOfASideLaneIsCorrected(t *testing.T) {
 			pass(time.Second) // for the requests in flight
 		})
 	}
+}
+
+func TestSideLaneSyncsOnlyAtTheHighWatermark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const backlog = 5000
+		b, r := setup(1), &fakeReplica{epoch: 5}
+		b.f.cfg.PartitionMaxBytes = 1000
+		b.f.cfg.Dial = func(_ context.Context, _, client string) (Leader, error) {
+			return slowLink{b.leader, client, func(string, peer.ReplicaFetchPartition, int) {}}, nil
+		}
+		b.leader.logs[tpn(1)], b.reps[tpn(1)] = &fakeLog{recs: []byte(strings.Repeat("\x01", backlog)), hw: backlog}, r
+		behind := b.assign(tpn(1))
+		behind.OutOfSync = true
+		b.f.Add([]Assignment{behind})
+		pass(10 * time.Second)
+		b.f.Close()
+		if want := []model.Offset{1, backlog}; !slices.Equal(r.synced, want) { // the first response came in the main lane
+			t.Fatalf("synced at %v, want %v", r.synced, want)
+		}
+	})
 }

@@ -63,6 +63,7 @@ type Dir struct {
 	replayedEnds map[string]model.Offset
 
 	flushes       *flushQueue
+	flushTurn     int // calls of flushDurable
 	writeBacks    *writeBackQueue
 	writer        chan *backlogWriter // holds it while it is not in use
 	flushChanged  chan struct{}       // wakes flushTimer; holds at most one
@@ -83,9 +84,6 @@ func (d *Dir) Err() error {
 	}
 	return nil
 }
-
-// WasClosedCleanly reports whether the directory had the marker of a clean shutdown at startup.
-func (d *Dir) WasClosedCleanly() bool { return d.clean }
 
 // openDir locks a directory and takes its marker away (invariant 1). Only a
 // directory that somebody else uses is an error; one that fails is offline.
@@ -177,6 +175,7 @@ func (d *Dir) fail(err error) {
 			}
 		}
 		d.ds.cfg.Failed(d.ID, tps)
+		d.closeWAL() // its open segments count against a budget that the other directories need
 	})
 }
 

@@ -293,9 +293,7 @@ func (ds *Dirs) Close(clean bool, epoch model.BrokerEpoch) {
 	wg.Wait()
 	ds.tasks.Wait()
 	for _, d := range ds.all {
-		if w := d.wal.Load(); w != nil {
-			w.Close()
-		}
+		d.closeWAL()
 	}
 	if clean {
 		ds.RestoreMarkers(epoch != model.NoBrokerEpoch)

@@ -156,6 +156,7 @@ func (d *Dir) maintain() {
 
 func (d *Dir) checkpointRestartPoints() {
 	d.askRestartPoints()
+	d.flushDurable()
 	if d.recoveryPointsMoved() || d.lacks(commitlog.RecoveryPointCheckpoint) {
 		d.writeRecoveryPoints()
 	}

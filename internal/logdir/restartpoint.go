@@ -37,6 +37,22 @@ func (d *Dir) askRestartPoints() {
 	}
 }
 
+// flushTurns is over how many checkpoints of the recovery points flushDurable spreads the replicas.
+const flushTurns = 5
+
+// flushDurable moves the recovery points of logs that are too quiet for restart points. Recovery takes corruption above the
+// recovery point for a torn write, and would truncate the acknowledged records that follow it.
+func (d *Dir) flushDurable() {
+	d.flushTurn++
+	turn := d.flushTurn
+	for r := range d.replicas() {
+		log := r.P.Log()
+		if turn++; turn%flushTurns == 0 && log.Flushed() < log.Durable() && !d.space.refuses() {
+			d.flushes.put(r, log.Durable())
+		}
+	}
+}
+
 // marked asks for the recovery points to be written soon.
 func (d *Dir) pointsMoved() {
 	select {

@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"tidemark/internal/commitlog"
@@ -64,8 +65,10 @@ func (x *roundRunner) run(batch []*Replica) {
 	} else if err := x.commit(w, batch); err != nil && d.ds.ctx.Err() == nil {
 		d.fail(err)
 	}
-	d.syncs.finish(x.done, x.again) // first, because followers have yet to send their fetches
-	acknowledge(x.done...)
+	d.syncs.finish(x.done, x.again)                  // first, because followers have yet to send their fetches
+	if done := slices.Clone(x.done); len(done) > 0 { // a response may read from the disk, which must not delay the next round
+		d.ds.tasks.Go(func() { acknowledge(done...) })
+	}
 	clear(x.staged)
 	clear(x.done)
 	clear(x.again)

@@ -163,6 +163,12 @@ func (d *Dir) checkpointPace(w *wal.WAL) func(done float64) bool {
 	}
 }
 
+func (d *Dir) closeWAL() {
+	if w := d.wal.Load(); w != nil {
+		w.Close()
+	}
+}
+
 // drainWAL leaves no entries, so that Apache Kafka and older releases can open the directory. The logs are closed.
 func (d *Dir) drainWAL() bool {
 	w := d.wal.Load()

@@ -242,6 +242,7 @@ func (p *Partition) publishReplicated(batches []byte, info commitlog.AppendInfo,
 	if p.mu.start.hasGap() {
 		p.mu.start.leaderStart, p.mu.start.leaderEpoch, p.mu.start.leaderGap = r.LogStart, r.Epoch, r.Gap.Open
 	}
+	p.behindLeader.Store(p.mu.leo < r.LeaderHW)
 	f.core.Appended(p.mu.leo)
 	p.flushLocked(info)
 	eff := f.core.Replicated(r.LeaderHW, p.log.Start(), p.now())

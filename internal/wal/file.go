@@ -57,7 +57,10 @@ func (w *file) discard(sequence uint64) error {
 	}
 	err := w.trim()
 	w.end, w.entries = blockBytes, 0
-	w.release()
+	for _, h := range w.holds {
+		h.Release()
+	}
+	w.holds = nil
 	return err
 }
 
@@ -68,13 +71,6 @@ func (w *file) trim() error {
 		return nil
 	}
 	return w.f.Truncate(w.size)
-}
-
-func (w *file) release() {
-	for _, h := range w.holds {
-		h.Release()
-	}
-	w.holds = nil
 }
 
 // inUse is also true after a round that found no space, because some of it may be on the disk.

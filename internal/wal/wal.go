@@ -40,8 +40,10 @@ type Hold interface {
 	StartSync()
 	// Sync makes the bytes of the entries durable in the segment.
 	Sync() error
-	// Release reports that the entries are discarded, or that the WAL is closed.
+	// Release reports that the entries are discarded.
 	Release()
+	// Abandon reports that the WAL is closed, and that the entries stay live for the next startup.
+	Abandon()
 }
 
 // WAL is the write-ahead log of a directory.
@@ -130,7 +132,7 @@ func (w *WAL) changed() {
 	}
 }
 
-// Close releases all holds, and leaves the entries for the next startup.
+// Close abandons all holds, and leaves the entries for the next startup.
 func (w *WAL) Close() {
 	w.checkpointing.Lock()
 	defer w.checkpointing.Unlock()
@@ -140,7 +142,10 @@ func (w *WAL) Close() {
 	spare, sealed := w.others()
 	for _, f := range []*file{w.active, spare, sealed} {
 		if f != nil {
-			f.release()
+			for _, h := range f.holds {
+				h.Abandon()
+			}
+			f.holds = nil
 			_ = f.f.Close() // all that matters was synced
 		}
 	}

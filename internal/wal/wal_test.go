@@ -23,6 +23,7 @@ type noHold struct{}
 func (noHold) StartSync()  {}
 func (noHold) Sync() error { return nil }
 func (noHold) Release()    {}
+func (noHold) Abandon()    {}
 
 func openMem(t testing.TB) (*vfs.Mem, *WAL) {
 	m := vfs.NewMem()

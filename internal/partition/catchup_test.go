@@ -1,0 +1,21 @@
+package partition
+
+import "testing"
+
+// A power loss takes the unsynced records, and a higher checkpoint would then report committed records as lost.
+func TestCheckpointExcludesUnsyncedCatchUp(t *testing.T) {
+	h := newHost(t)
+	set := h.p.Settings()
+	set.FlushOnAck = true
+	h.p.UpdateSettings(set)
+	h.follow(1)
+	if err := h.p.AppendAsFollower(Replicated{Epoch: 1, Records: batch("a", "b"), LeaderHW: 100}); err != nil {
+		t.Fatal(err)
+	}
+	if h.wantHW(2); h.p.CheckpointOffset() != 0 {
+		t.Fatalf("checkpoint %d before the sync", h.p.CheckpointOffset())
+	}
+	if err := h.p.Log().Sync(); err != nil || h.p.CheckpointOffset() != 2 {
+		t.Fatalf("checkpoint %d after the sync: %v", h.p.CheckpointOffset(), err)
+	}
+}
