@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -31,7 +30,7 @@ func isVolumeFlush(scenario string) bool { return strings.HasPrefix(scenario, "v
 func flushGrid(prefix, suite string) (out []scenario) {
 	for _, partitions := range []int{6, 100, 1000} {
 		name := fmt.Sprintf("%s-%dp", prefix, partitions)
-		title := fmt.Sprintf("flush.messages=1 and the opt-out, 16 franz-go producers, keyed 1 KiB records, %d partitions, RF 3", partitions)
+		title := fmt.Sprintf("flush.messages=1 and the opt-out, 16 producers, keyed 1 KiB records, %d partitions, RF 3", partitions)
 		out = append(out,
 			scenario{name: name, title: title + ", at 5,000 records/s", extra: true, suite: suite, tidemarkOnly: true,
 				brokers: besideOptOut(partitions, flushRate)},
@@ -78,7 +77,8 @@ func (t *turn) keyedWrites(ctx context.Context, partitions, rate int, flushMessa
 			if err != nil {
 				return nil, err
 			}
-			return slices.Concat(metrics{{"records/s", r.PerSecond()}, cpuPerRecord(m.cpu, r.Records)}, percentiles("produce", &r.Latency)), nil
+			load := metrics{{"records/s", r.PerSecond()}, cpuPerRecord(m.cpu, r.Records)}
+			return append(load, percentiles("produce", &r.Latency)...), nil
 		}
 		if t.opt.suite() == volumeSuite {
 			return t.limited(measure)
