@@ -41,7 +41,7 @@ func (c *crash) node(n *memNode) *memNode {
 	if r := c.done[n]; r != nil { // a rename may have survived in one directory only: the file has two names
 		return r
 	}
-	r := &memNode{dir: n.dir, mod: n.mod}
+	r := &memNode{dir: n.dir, mod: n.mod, badPages: n.badPages}
 	c.done[n] = r
 	if !n.dir {
 		r.data = c.contents(n)

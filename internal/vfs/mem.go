@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -34,6 +35,8 @@ type memNode struct {
 	same   int64  // file: data and synced are equal below this position
 	// changedEnd: they are equal from here on too. It is math.MaxInt64 once their lengths may differ.
 	changedEnd int64
+
+	badPages []int64 // file: where its unreadable pages begin; only ever replaced
 
 	dir     bool
 	entries map[string]*memNode // directory: what readers see
@@ -132,7 +135,7 @@ func (m *Mem) open(name string, create, empty bool) (File, error) {
 	case n.dir:
 		return nil, pathError("open", name, fs.ErrInvalid)
 	case empty:
-		n.data, n.same, n.changedEnd, n.mod = nil, 0, math.MaxInt64, m.now()
+		n.data, n.same, n.changedEnd, n.mod, n.badPages = nil, 0, math.MaxInt64, m.now(), nil
 	}
 	return &memFile{m: m, n: n, name: name}, nil
 }
@@ -329,6 +332,21 @@ func (l memLock) Close() error {
 	return nil
 }
 
+const memPage = 4096
+
+// BreakPage gives a file a bad sector: reads of the 4 KiB page around pos fail with EIO until the page leaves the file.
+func (m *Mem) BreakPage(name string, pos int64) error {
+	f, err := m.Open(name)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n := f.(*memFile).n
+	n.badPages = append(slices.Clip(n.badPages), pos-pos%memPage)
+	return nil
+}
+
 // DiskFree implements FS: always 1 TiB of 2.
 func (m *Mem) DiskFree(string) (free, total uint64, err error) { return 1 << 40, 2 << 40, nil }
 
@@ -353,6 +371,11 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	defer f.m.mu.Unlock()
+	for _, page := range f.n.badPages {
+		if off < page+memPage && page < min(off+int64(len(p)), int64(len(f.n.data))) {
+			return 0, pathError("read", f.name, syscall.EIO)
+		}
+	}
 	n := copy(p, f.n.data[min(off, int64(len(f.n.data))):])
 	if n < len(p) {
 		return n, io.EOF
@@ -376,6 +399,7 @@ func (n *memNode) resize(size int64) {
 	if size != int64(len(n.data)) {
 		n.changedEnd = math.MaxInt64
 	}
+	n.badPages = slices.DeleteFunc(slices.Clone(n.badPages), func(page int64) bool { return page >= size })
 	if have := int64(len(n.data)); size > have {
 		n.data = slices.Grow(n.data, int(size-have))[:size]
 		clear(n.data[have:])

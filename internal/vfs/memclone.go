@@ -17,7 +17,7 @@ func (copies nodeCopies) of(n *memNode) *memNode {
 		return copies[n]
 	}
 	c := &memNode{mod: n.mod, data: slices.Clone(n.data), synced: slices.Clone(n.synced), dir: n.dir,
-		same: n.same, changedEnd: n.changedEnd}
+		same: n.same, changedEnd: n.changedEnd, badPages: n.badPages}
 	copies[n] = c
 	if n.dir {
 		c.entries, c.durable = copies.ofAll(n.entries), copies.ofAll(n.durable)
