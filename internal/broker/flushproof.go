@@ -59,7 +59,7 @@ func (f *flushProofs) path() string { return filepath.Join(f.b.cfg.StateDir, Flu
 func (f *flushProofs) proves(h *hosted, mp *metadata.Partition) bool {
 	assigned := mp.Dir(f.b.cfg.Self)
 	inPlace := assigned == h.Dir().ID || assigned.IsReserved()
-	return f.trusted && inPlace && h.P.Log().HasProof()
+	return f.trusted && inPlace && h.P.Log().HasProof() && !h.P.Log().MayLackTail()
 }
 
 // loaded runs before any replica takes a role.

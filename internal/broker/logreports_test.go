@@ -53,6 +53,22 @@ func TestProofAfterACrash(t *testing.T) {
 	}
 }
 
+func TestBadSectorInRecoveryVoidsTheProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		startRecovering(t, fs, 1, "1").produce(t, tpOf("a", 0), 20)
+		synctest.Wait()
+		fs = fs.CrashClone(100, 1)
+		if err := fs.BreakPage("d1/a-0/00000000000000000000.log", 0); err != nil {
+			t.Fatal(err)
+		}
+		n := startRecovering(t, fs, model.NoBroker, "1")
+		if r, _ := n.NextLogReports(); len(r) != 1 || r[0].Proof != recovery.NoProof || n.at(t, "a", 0).Log().Damages() == nil {
+			t.Errorf("reports %+v", r)
+		}
+	})
+}
+
 func TestNewLeaderFlushesItsRecoveredLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()

@@ -160,7 +160,7 @@ func (s *segment) readIndexRange(suffix string, from, to int) ([]byte, error) {
 // wholeIndex returns all entries of x, including the evicted ones; if x is nil, those of a closed segment's files.
 func (s *segment) wholeIndex(x *memIndex) (places []place, stamps []stamp, err error) {
 	if x == nil {
-		p, err := s.env.readFile(s.base, indexSuffix)
+		p, err := s.env.readDerived(s.base, indexSuffix)
 		if err != nil {
 			return nil, nil, ioError(err)
 		}

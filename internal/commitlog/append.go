@@ -128,6 +128,7 @@ func (l *Log) write(cfg *Config, r *run) error {
 		return err
 	}
 	l.tailCache.add(s, r.p, size)
+	s.appends.add(size, l.tick())
 	pos, end := size, l.End()
 	for rest := r.p; len(rest) > 0; {
 		b, after, err := record.Next(rest)
@@ -335,7 +336,7 @@ func (s *segment) createFiles() error {
 	if err != nil {
 		return err
 	}
-	h := s.env.newHandle(f)
+	h := s.newHandle(f)
 	h.refs.Store(1)
 	s.open.Store(h)
 	s.used.Store(true)

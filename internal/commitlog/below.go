@@ -22,7 +22,7 @@ func (l *Log) BatchesBelowStart(from model.Offset, fn func(record.Batch) error) 
 		if l.upperOf(v, i, l.End()) <= from {
 			continue
 		}
-		if done, err := s.batchesBelow(from, start, fn); done || err != nil {
+		if done, err := s.batchesBelow(l.extentOf(v, i), from, start, fn); done || err != nil {
 			return err
 		}
 	}
@@ -30,18 +30,22 @@ func (l *Log) BatchesBelowStart(from model.Offset, fn func(record.Batch) error) 
 }
 
 // batchesBelow is BatchesBelowStart for one segment; done says that the log start was reached.
-func (s *segment) batchesBelow(from, start model.Offset, fn func(record.Batch) error) (done bool, err error) {
+func (s *segment) batchesBelow(x extent, from, start model.Offset, fn func(record.Batch) error) (done bool, err error) {
 	h, err := s.file()
 	if err != nil {
 		return false, ioError(err)
 	}
 	defer h.release()
-	scan := newBatchScan(h.f, 0, s.size())
-	for {
-		b, _, err := scan.next()
+	for w := s.walk(h, resumeAt{}, x); ; {
+		b, _, err := w.step()
 		switch {
-		case err == io.EOF || errors.Is(err, ErrCorrupt): // nobody reads this any more
+		case err == io.EOF:
 			return false, nil
+		case errors.Is(err, ErrCorrupt): // deleted records are not repaired
+			if _, err := w.skip(err); err != nil {
+				return false, err
+			}
+			continue
 		case err != nil:
 			return false, err
 		case b.LastOffset() >= start:

@@ -23,7 +23,7 @@ func (l *Log) Bookmark(off model.Offset) (Bookmark, error) {
 		return Bookmark{Offset: off}, nil
 	}
 	s := v[floorSegment(v, off)]
-	at, err := s.findCut(off)
+	at, err := l.findCut(s, off)
 	return Bookmark{off, s, at.pos}, err
 }
 

@@ -89,9 +89,9 @@ func WriteCheckpoint(fsys vfs.FS, name string, m map[model.TopicPartition]model.
 	return ioError(vfs.WriteFileAtomic(fsys, name, b.Bytes()))
 }
 
-// ioError adds the class ErrIO to a file system's error.
+// ioError adds the class ErrIO to a file system's error. A bad sector remains an ErrCorrupt.
 func ioError(err error) error {
-	if err == nil || errors.Is(err, ErrIO) {
+	if err == nil || errors.Is(err, ErrIO) || errors.Is(err, errBadSector) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrIO, err)

@@ -42,7 +42,7 @@ func (c *compaction) clean(group []*segment, upper model.Offset) error {
 		txns, err := s.readAborted()
 		if err == nil {
 			old += len(txns)
-			err = c.scan(s, 0, out.add)
+			err = c.scan(s, s.base, out.add)
 		}
 		if err != nil {
 			out.discard()
@@ -84,7 +84,7 @@ func (c *compaction) newWriter(base, upper model.Offset, created time.Time) (*cl
 		return nil, ioError(err)
 	}
 	w.f = f
-	h := s.env.newHandle(f)
+	h := s.newHandle(f)
 	h.refs.Store(2)
 	w.h = h
 	s.open.Store(h)

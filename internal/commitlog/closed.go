@@ -27,7 +27,11 @@ type Closed struct {
 
 // ReadAt reads the segment's batches, without checking their CRCs.
 func (c *Closed) ReadAt(p []byte, off int64) (int, error) {
-	return io.NewSectionReader(c.h.f, 0, c.Size).ReadAt(p, off)
+	n, err := io.NewSectionReader(c.h, 0, c.Size).ReadAt(p, off)
+	if errors.Is(err, errBadSector) {
+		reportBadBatch(&badBatchError{c.seg, err})
+	}
+	return n, err
 }
 
 // Valid is false once the segment was truncated. What was read from it may then be other records.

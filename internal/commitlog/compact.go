@@ -245,18 +245,7 @@ func (c *compaction) buildOffsetMap() error {
 }
 
 func (c *compaction) mapKeys(s *segment, from model.Offset, txns *cleanTxns) (full bool, err error) {
-	var pos int64
-	err = s.headers(func(scan *headerScan) error {
-		pos, err = s.lookup(scan, from)
-		return err
-	})
-	if err != nil {
-		return false, err
-	}
-	err = c.scan(s, pos, func(b record.Batch) error {
-		if b.LastOffset() < from {
-			return nil
-		}
+	err = c.scan(s, from, func(b record.Batch) error {
 		if !txns.observe(b) && !b.Control() {
 			for r, err := range b.Keys(maxDecompressed) {
 				if err != nil {
@@ -282,29 +271,31 @@ func (c *compaction) mapKeys(s *segment, from model.Offset, txns *cleanTxns) (fu
 	return full, err
 }
 
-// scan reads the intact batches of a closed segment from a position on.
-func (c *compaction) scan(s *segment, pos int64, fn func(record.Batch) error) (err error) {
+// scan reads the verified batches of a closed segment from an offset on.
+func (c *compaction) scan(s *segment, from model.Offset, fn func(record.Batch) error) (err error) {
 	defer func() {
 		if errors.Is(err, ErrCorrupt) { // the scrub may be days away
 			s.doubt(err)
 		}
 	}()
-	h, err := s.file()
+	x, ok := c.l.currentExtent(s)
+	if !ok {
+		return errGone
+	}
+	rest, err := s.unverifiedFrom(from, x)
 	if err != nil {
 		return err
 	}
-	defer h.release()
-	scan := newBatchScan(h.f, pos, s.size())
+	defer rest.Release()
+	v := c.l.newVerifier(rest, from, x.size)
+	defer v.close()
 	for {
-		b, at, err := scan.next()
+		b, _, err := v.nextBatch()
 		if err == io.EOF {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", s, err)
-		}
-		if err := b.CheckCRC(); err != nil {
-			return fmt.Errorf("%s, position %d: %w: %w", s, at, ErrCorrupt, err)
+			return err
 		}
 		c.rep.BytesRead += int64(len(b))
 		if err := c.pay(len(b)); err != nil {

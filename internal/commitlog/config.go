@@ -162,10 +162,12 @@ type Options struct {
 	RecordStart bool
 	// UsesWAL keeps the mark that the write-ahead log needs (walmark.go). Without it, Open removes the mark.
 	UsesWAL bool
-	// OnReadError is called when the bytes of a Slice can't be read, long after
+	// BadSectors returns the count of the log's current directory. If it is nil, every read error is ErrIO.
+	BadSectors func() *BadSectors
+	// OnReadError is called when the disk fails while a Slice is read, long after
 	// Read has returned it; by any goroutine, maybe often. May be nil.
 	OnReadError func(error)
-	// OnDoubt is called when a lookup meets an index that can't be right, or compaction a corrupt batch, by any
+	// OnDoubt is called when a lookup meets an index that can't be right, or a read a corrupt batch (ErrBadBatch), by any
 	// goroutine, maybe often: call Verify some time. Until then lookups are slow. May
 	// be nil.
 	OnDoubt func(off model.Offset, why error)

@@ -25,7 +25,7 @@ func (l *Log) Copy(from model.Offset, limit int64, w io.Writer) (info CopyInfo, 
 		pos := int64(0)
 		at := v[i].base
 		if i == first {
-			if cut, err := v[i].findCut(from); err == nil {
+			if cut, err := l.findCut(v[i], from); err == nil {
 				pos, at = cut.pos, cut.next
 			}
 			info.First = at
@@ -52,7 +52,7 @@ func (s *segment) copyTo(w io.Writer, pos, n int64) error {
 		return err
 	}
 	defer h.release()
-	got, err := io.Copy(w, io.NewSectionReader(h.f, pos, n))
+	got, err := io.Copy(w, io.NewSectionReader(zeroFilled{h}, pos, n))
 	if err == nil && got < n {
 		err = io.ErrUnexpectedEOF
 	}

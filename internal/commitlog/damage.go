@@ -99,41 +99,34 @@ func (r *segment) keepDamage(s *segment, cut model.Offset) {
 // Intact is Batches for those who can do with what is left: it steps over damage,
 // also over what wasn't known before.
 func (l *Log) Intact(from model.Offset, fn func(record.Batch) error) error {
-	for {
+	from = max(from, l.Start())
+	for inspected := model.NoOffset; ; {
 		err := l.Batches(from, func(b record.Batch) error {
-			if err := b.CheckCRC(); err != nil {
-				return fmt.Errorf("batch at %d: %w: %w", b.BaseOffset(), ErrCorrupt, err)
-			}
 			from = b.NextOffset()
 			return fn(b)
 		})
-		if !errors.Is(err, ErrCorrupt) {
+		if bad, ok := errors.AsType[*badBatchError](err); ok && inspected != from {
+			if err := l.findDamage(bad.seg); err != nil {
+				return err
+			}
+			inspected = from
+			continue
+		}
+		known := l.Damages()
+		i := slices.IndexFunc(known, func(d Damage) bool { return d.Next > from })
+		if !errors.Is(err, ErrDamaged) || i < 0 {
 			return err
 		}
-		d, lookErr := l.nextDamage(from)
-		if lookErr != nil || d == nil {
-			return errors.Join(err, lookErr)
-		}
-		from = d.Next
+		from = known[i].Next
 	}
 }
 
-// nextDamage looks for the first damage that ends behind off, nil if there is none.
-func (l *Log) nextDamage(off model.Offset) (d *Damage, err error) {
-	err = l.quietly("scan for corruption", off, func() error {
-		v := l.segments()
-		for i := max(floorSegment(v, off), 0); i < len(v); i++ {
-			if d = v[i].damageFrom(off); d != nil {
-				return nil
-			}
-			if _, err := l.inspect(v[i], l.extentOf(v, i)); err != nil {
-				return err
-			}
-			if d = v[i].damageFrom(off); d != nil {
-				return nil
-			}
+// findDamage records the damage of a segment, unless that has left the log.
+func (l *Log) findDamage(s *segment) error {
+	return l.quietly("scan for corruption", s.base, func() (err error) {
+		if x, ok := l.currentExtent(s); ok {
+			_, err = l.inspect(s, x)
 		}
-		return nil
+		return err
 	})
-	return d, err
 }

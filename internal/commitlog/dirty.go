@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"time"
 
 	"tidemark/internal/model"
@@ -113,9 +114,12 @@ func (s *segment) firstTimestamp() (int64, error) {
 		}
 		defer h.release()
 		var scan headerScan
-		scan.aim(h.f, s.size(), s.base)
+		scan.aim(h, s.size(), s.base)
 		defer scan.close()
 		b, _, err := scan.header(0)
+		if errors.Is(err, ErrCorrupt) && s.damaged() == nil {
+			reportBadBatch(&badBatchError{s, err})
+		}
 		if err != nil {
 			return 0, err
 		}

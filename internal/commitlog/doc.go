@@ -38,6 +38,8 @@
 //     LogStart on stay (tiered.go). Prepend lowers Start again, one durable segment at a time.
 //  9. Records between Flushed and Durable may be only in the directory's write-ahead log,
 //     which ReplayWAL writes back before Open. walmark.go has the rules.
+//  10. A batch is verified before a reader gets it (verifier.go), unless it has just been
+//     appended (fresh.go). A bad sector is corruption, and never a torn write (badsector.go).
 //
 // # Files
 //

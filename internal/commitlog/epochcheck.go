@@ -84,7 +84,7 @@ func (c *epochsSeen) compare(end model.Offset) error {
 
 // checkEpochFile compares the file with what was written to it.
 func (l *Log) checkEpochFile() error {
-	lines, err := checkpointLines(l.fs, filepath.Join(l.Dir(), epochFileName))
+	lines, err := checkpointLines(l.derivedFS(), filepath.Join(l.Dir(), epochFileName))
 	if err != nil {
 		return err
 	}

@@ -14,17 +14,18 @@ import (
 // owner's, so a descriptor is never closed under a reader.
 type handle struct {
 	f    vfs.File
+	seg  *segment
 	refs atomic.Int64
 
 	syncing chan struct{} // holds a token during a sync, and while a write-back is awaited
 	syncErr error         // their first failure
 }
 
-func (e *env) newHandle(f vfs.File) *handle {
-	if e.limitReadAhead {
+func (s *segment) newHandle(f vfs.File) *handle {
+	if s.env.limitReadAhead {
 		f.LimitReadAhead()
 	}
-	return &handle{f: f, syncing: make(chan struct{}, 1)}
+	return &handle{f: f, seg: s, syncing: make(chan struct{}, 1)}
 }
 
 func (h *handle) acquire() bool {

@@ -84,7 +84,9 @@ func (c *indexCheck) batch(b record.Batch, pos int64) {
 	}
 	for len(c.stamps) > 0 && c.stamps[0].rel <= last {
 		switch t := c.stamps[0]; {
-		case t.ts > c.maxTS:
+		case t.ts > c.maxTS && t.ts == b.MaxTimestamp():
+		case t.ts > c.maxTS: // every lookup would reject it (checkStamp)
+			c.wrong(incompletef("time index has timestamp %d at offset %d, which has %d", t.ts, b.LastOffset(), b.MaxTimestamp()))
 		case t.ts == b.MaxTimestamp():
 			c.wrong(incompletef("time index lacks timestamp %d before offset %d", c.maxTS, b.LastOffset()))
 		default:

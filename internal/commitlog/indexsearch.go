@@ -28,11 +28,12 @@ type indexReader struct {
 func (s *segment) openIndex(suffix string, entrySize, entries int) (indexReader, error) {
 	s.env.dirMu.RLock()
 	defer s.env.dirMu.RUnlock()
-	f, err := s.env.fs.Open(s.env.path(s.base, suffix))
+	name := s.env.path(s.base, suffix)
+	f, err := s.env.fs.Open(name)
 	if err != nil {
 		return indexReader{}, ioError(err)
 	}
-	return indexReader{f, entrySize, entries, indexBlocks.Get().(*[indexBlock]byte)}, nil
+	return indexReader{derivedFile{f, s.env, name}, entrySize, entries, indexBlocks.Get().(*[indexBlock]byte)}, nil
 }
 
 func (r indexReader) close() {

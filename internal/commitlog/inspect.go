@@ -12,15 +12,21 @@ import (
 type extent struct {
 	size  int64
 	upper model.Offset
-	then  *segment // the next one
+	// then and before are the adjacent segments, or nil.
+	then, before *segment
+	live         bool // the epoch cache describes these bytes, which it need not during recovery
 }
 
 func (l *Log) extentOf(v []*segment, i int) extent {
 	tail := place(v[i].tail.Load())
-	if i+1 == len(v) {
-		return extent{size: tail.pos(), upper: v[i].base + model.Offset(tail.rel())}
+	x := extent{size: tail.pos(), upper: v[i].base + model.Offset(tail.rel()), live: true}
+	if i+1 < len(v) {
+		x.upper, x.then = v[i+1].base, v[i+1]
 	}
-	return extent{tail.pos(), v[i+1].base, v[i+1]}
+	if i > 0 {
+		x.before = v[i-1]
+	}
+	return x
 }
 
 // inspection reads one segment from its begin to its end, in steps, and compares
@@ -46,8 +52,8 @@ func (c *inspection) step(x extent, budget int64) (read int64, d *Damage, done b
 		return 0, nil, false, err
 	}
 	defer h.release()
-	w := c.s.walk(h.f, c.from, x.size, x.upper)
-	w.epoch, w.then = c.epoch, x.then
+	w := c.s.walk(h, c.from, x)
+	w.epoch = c.epoch
 	defer func() { c.from, c.epoch = resumeAt{w.next, w.scan.pos}, w.epoch }()
 	for read == 0 || read < budget || w.scan.pos == x.size { // the end costs nothing
 		b, pos, err := w.step()

@@ -128,7 +128,7 @@ func (s *story) records() string {
 	var out strings.Builder
 	for _, seg := range s.l.Segments() {
 		fmt.Fprintf(&out, "segment %d\n", seg.Base)
-		must(s.t, s.l.scanFrom(max(seg.Base, s.l.Start()), seg.Next, func(record.Batch) bool { return true }, func(b record.Batch) error {
+		must(s.t, s.l.scanFrom(max(seg.Base, s.l.Start()), seg.Next, func(b record.Batch) error {
 			must(s.t, b.CheckCRC())
 			fmt.Fprintf(&out, "  [%d, %d]", b.BaseOffset(), b.LastOffset())
 			if b.ProducerID() >= 0 {

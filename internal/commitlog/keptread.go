@@ -120,18 +120,15 @@ func (r *Remains) read(p remainder, fn func(record.Batch) error) error {
 	if err != nil {
 		return err
 	}
-	scan := newBatchScan(f, 0, size)
+	// No checkpoint describes deleted records, so all of them predate it, and their epochs may decrease.
+	w := walk{scan: newBatchScan(f, 0, size), upper: noLimit - 1, epoch: model.NoLeaderEpoch, epochs: []EpochEntry{{Start: noLimit}}}
 	for {
-		b, pos, err := scan.next()
-		if err == io.EOF {
-			return nil
-		}
-		if err == nil {
-			err = b.CheckCRC()
-		}
+		b, _, err := w.step()
 		switch {
+		case err == io.EOF:
+			return nil
 		case err != nil:
-			return fmt.Errorf("%s, position %d: %w", p.file, pos, err)
+			return fmt.Errorf("%s: %w", p.file, err)
 		case b.LastOffset() >= p.to:
 			return nil
 		case b.LastOffset() >= p.from:

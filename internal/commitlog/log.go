@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -16,6 +17,7 @@ import (
 type Log struct {
 	env
 	o      Options
+	opened time.Time
 	config atomic.Pointer[Config]
 
 	view    atomic.Pointer[[]*segment] // sorted by base, never empty, immutable
@@ -43,6 +45,8 @@ type Log struct {
 	removedStart Hole
 	segmentList  segmentList
 	skipped      atomic.Pointer[[]model.OffsetRange] // immutable; see skipFormat
+
+	unreadableTail bool // set by Open: see MayLackTail
 
 	damageRecord atomic.Value // the string in the file damageRecordName
 	patching     atomic.Bool  // see Patch
@@ -198,7 +202,9 @@ func (l *Log) fail(err error) error {
 	if l.closed.Load() { // a flush that overlapped Close; its files may be gone, but the disk is fine
 		return ErrClosed
 	}
-	err = ioError(err)
+	if !errors.Is(err, ErrIO) {
+		err = fmt.Errorf("%w: %w", ErrIO, err)
+	}
 	if l.mu.failed == nil {
 		l.wal.stop() // the page cache may no longer have what was appended
 		l.mu.failed = fmt.Errorf("log %s: %w", l.Dir(), err)

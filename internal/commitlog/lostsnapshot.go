@@ -210,7 +210,7 @@ func (s *segment) acceptedUpTo(end, upper model.Offset, accept func(record.Batch
 	}
 	defer h.release()
 	next := s.base
-	for w := s.walk(h.f, resumeAt{at: s.base}, s.size(), upper); next < end; {
+	for w := s.walk(h, resumeAt{at: s.base}, extent{size: s.size(), upper: upper}); next < end; {
 		b, _, err := w.step()
 		if errors.Is(err, ErrIO) {
 			return 0, err

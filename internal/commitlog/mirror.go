@@ -183,6 +183,32 @@ func (v fileVersion) readError(err error) error {
 	return sourceError(err)
 }
 
+// rereadRange follows a failed read. It copies a bad sector of a segment as zeros once the damage is recorded, so that a
+// replica can leave a bad disk with its corrupt range. Other files have to be rebuilt first.
+func (m *Mirror) rereadRange(src vfs.File, v fileVersion, p []byte, pos int64, err error) error {
+	if v.owner == nil || !m.l.mayBeBadSector(err) {
+		return v.readError(err)
+	}
+	h := &handle{f: src, seg: v.owner}
+	for n := 0; n < len(p); {
+		got, err := h.ReadAt(p[n:], pos+int64(n))
+		if n += got; err == nil {
+			break
+		} else if !errors.Is(err, errBadSector) {
+			return v.readError(err)
+		}
+		at, end := pos+int64(n), min(len(p), n+restOfPage(pos+int64(n)))
+		recorded := func(d Damage) bool { return d.Position <= at && pos+int64(end) <= d.End }
+		if !v.records || !slices.ContainsFunc(v.owner.damaged(), recorded) {
+			reportBadBatch(&badBatchError{v.owner, err})
+			return ErrMirrorBehind
+		}
+		clear(p[n:end])
+		n = end
+	}
+	return nil
+}
+
 func (m *Mirror) copyFile(name string, v fileVersion, pos int64, o MirrorOptions) error {
 	fsys, target := m.l.fs, filepath.Join(m.dir, name)
 	stat, err := fsys.Stat(m.l.file(name))
@@ -218,7 +244,9 @@ func (m *Mirror) copyRange(dst, src vfs.File, v fileVersion, pos int64, o Mirror
 			return err
 		}
 		if got, err := src.ReadAt(buf[:n], pos); int64(got) < n {
-			return v.readError(err)
+			if err := m.rereadRange(src, v, buf[:n], pos, err); err != nil {
+				return err
+			}
 		}
 		if _, err := vfs.WriteNow(dst, buf[:n], pos); err != nil {
 			return err

@@ -26,6 +26,7 @@ func Open(o Options) (*Log, error) {
 	l := &Log{o: o, done: make(chan struct{})}
 	l.fs, l.files, l.readFailed, l.doubt = o.FS, o.Files, o.OnReadError, o.OnDoubt
 	l.limitReadAhead = o.LimitReadAhead
+	l.badSectors, l.clock, l.opened = o.BadSectors, o.Now, o.Now()
 	l.tailCache = o.Files.nextTailCache()
 	l.unread.Store(tailCacheUnreadMax)
 	dir := o.Dir
@@ -150,7 +151,7 @@ func (ld *loader) loadEpochs() error {
 		ld.epochs.dirty = true // the file may hold some of records that were cut
 		return nil
 	}
-	return ld.epochs.load(ld.fs, ld.Dir())
+	return ld.epochs.load(ld.derivedFS(), ld.Dir())
 }
 
 // lookAround lists the directory, or makes it and its name durable. Of some files the name is
@@ -309,14 +310,14 @@ func (ld *loader) checkIndex(s *segment, upper model.Offset) error {
 	// have them built again.
 	sane := ok1 && ok2 && places%indexEntrySize == 0 && stamps%timeEntrySize == 0
 	if sane && !ld.clean && places > 0 && ld.mu.startFile == "" { // Kafka removes the start record
-		f, err := ld.fs.Open(ld.path(s.base, indexSuffix))
+		f, err := ld.derivedFS().Open(ld.path(s.base, indexSuffix))
 		if err != nil {
 			return ioError(err)
 		}
 		var p [indexEntrySize]byte
 		_, err = f.ReadAt(p[:], places-indexEntrySize)
 		f.Close()
-		if err != nil {
+		if err != nil && !errors.Is(err, errBadSector) { // which leaves an invalid entry
 			return ioError(err)
 		}
 		last, err := parsePlaces(p[:], s.size())
@@ -357,7 +358,10 @@ func (ld *loader) trustLast() (model.Offset, error) {
 	if err := s.checkActiveStamps(); err != nil {
 		return 0, err
 	}
-	if err := s.rescanTail(h.f); err != nil {
+	if err := s.rescanTail(h); err != nil {
+		return 0, err
+	}
+	if err := ld.verifyUnexpectedEnd(s, h); err != nil {
 		return 0, err
 	}
 	s.restartPoint = s.base + model.Offset(place(s.tail.Load()).rel())

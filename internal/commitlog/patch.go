@@ -187,7 +187,8 @@ func (p *Patch) eachKept(s *segment, upper model.Offset, fn func(record.Batch) e
 	}
 	var failed error
 	current, _ := p.l.currentExtent(s) // Install notices if s has left the log
-	err := s.intact(extent{size: s.size(), upper: upper, then: current.then}, func(b record.Batch, _ int64) {
+	current.size, current.upper = s.size(), upper
+	err := s.intact(current, func(b record.Batch, _ int64) {
 		if failed == nil && !p.covers(b.LastOffset(), b.NextOffset()) {
 			failed = fn(b)
 		}

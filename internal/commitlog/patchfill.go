@@ -141,7 +141,7 @@ func (f *Fill) Reread() error {
 		return err
 	}
 	defer h.release()
-	for w := s.walk(h.f, resumeAt{f.from, f.pos}, f.damage.End, f.to); !f.Complete(); {
+	for w := s.walk(h, resumeAt{f.from, f.pos}, extent{size: f.damage.End, upper: f.to}); !f.Complete(); {
 		b, _, err := w.step()
 		if err != nil {
 			break
@@ -176,7 +176,7 @@ func (f *Fill) GiveUp(to model.Offset) error {
 // producerEpochOf returns 0, which fences no producer, if the transaction's first batch is unreadable.
 func (l *Log) producerEpochOf(t AbortedTxn) (epoch model.ProducerEpoch) {
 	_ = l.Batches(t.First, func(b record.Batch) error {
-		if b.CheckCRC() == nil && b.ProducerID() == t.ProducerID {
+		if b.ProducerID() == t.ProducerID {
 			epoch = b.ProducerEpoch()
 		}
 		return errStop

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"runtime"
 
 	"tidemark/internal/model"
@@ -37,7 +38,7 @@ func (s Slice) ReadInto(dst []byte) (int, error) {
 	}
 	n, err := s.n, error(nil)
 	if !s.seg.env.tailCache.read(s.seg, dst[:n], s.pos) {
-		n, err = s.h.f.ReadAt(dst[:n], s.pos)
+		n, err = s.h.ReadAt(dst[:n], s.pos)
 	}
 	if !s.Valid() {
 		return 0, fmt.Errorf("[%d, %d): %w", s.First, s.Next, ErrTruncated)
@@ -46,19 +47,25 @@ func (s Slice) ReadInto(dst []byte) (int, error) {
 		return n, fmt.Errorf("segment %d: %d of %d bytes at %d: %w", s.seg.base, n, s.n, s.pos, ErrCorrupt)
 	}
 	if err != nil && n < s.n {
-		err = ioError(err)
-		s.SendFailed(err)
-		return n, err
+		return n, s.reportReadError(err)
 	}
 	return n, nil
 }
 
-// SendFailed tells the log's owner that the file of the slice can't be read, as
-// whoever sends FileRange finds out.
+// SendFailed reports that the file of the slice can't be read, as the sender of FileRange finds out.
 func (s Slice) SendFailed(err error) {
-	if s.seg.env.readFailed != nil {
-		s.seg.env.readFailed(ioError(err))
+	_ = s.reportReadError(s.seg.env.classifyReadError(badRegion{owner: s.seg}, s.pos, err))
+}
+
+// reportReadError passes err to the log's owner, and returns it with its class.
+func (s Slice) reportReadError(err error) error {
+	if errors.Is(err, errBadSector) {
+		err = &badBatchError{s.seg, err}
+		reportBadBatch(err)
+	} else if err = ioError(err); s.seg.env.readFailed != nil {
+		s.seg.env.readFailed(err)
 	}
+	return err
 }
 
 // Valid reports whether the log still contains these bytes. Whoever sends them
@@ -86,9 +93,24 @@ func (s Slice) Release() {
 // the index whose records are still in the slice, or retention the whole segment.
 // It returns ErrUnverified rather than an incomplete list.
 func (l *Log) ReadCommitted(from, limit model.Offset, maxBytes int, minOne bool) (Slice, []AbortedTxn, error) {
+	return l.Fetch(Fetch{From: from, Limit: limit, MaxBytes: maxBytes, MinOne: minOne, Aborted: true})
+}
+
+// Fetch has the arguments of Read.
+type Fetch struct {
+	From, Limit model.Offset
+	MaxBytes    int
+	MinOne      bool
+	Aborted     bool // as in ReadCommitted
+	// Offsets allows the slice to end once it spans that many offsets, which saves verifying the rest. 0 is no limit.
+	Offsets model.Offset
+}
+
+// Fetch is the general form of Read and ReadCommitted.
+func (l *Log) Fetch(f Fetch) (Slice, []AbortedTxn, error) {
 	for try := 1; ; try++ {
-		sl, err := l.Read(from, limit, maxBytes, minOne)
-		if err != nil || sl.n == 0 {
+		sl, err := l.read(reading{from: f.From, limit: f.Limit, budget: int64(f.MaxBytes), minOne: f.MinOne, offsets: f.Offsets})
+		if err != nil || sl.n == 0 || !f.Aborted {
 			return sl, nil, err
 		}
 		found, err := l.lookupAborted(sl.First, sl.Next)
@@ -115,19 +137,17 @@ const readTries = 100
 // if from lies in a gap) on, at most maxBytes of them, never one whose last
 // offset is at or beyond limit. With minOne the first batch is returned even if
 // it is larger than maxBytes. The slice is empty if there is nothing below
-// limit, and ends before known damage. ErrOffsetOutOfRange if from is below Start
-// or above End, ErrDamaged if it lies in damage. Safe for concurrent use; takes no lock.
+// limit, and ends before corruption. All batches but fresh ones (fresh.go) are verified.
+// ErrOffsetOutOfRange if from is below Start or above End, ErrDamaged if it lies in known damage, and ErrBadBatch in
+// new damage. Safe for concurrent use; takes no lock.
 func (l *Log) Read(from, limit model.Offset, maxBytes int, minOne bool) (Slice, error) {
-	return l.read(from, limit, maxBytes, minOne, false)
+	return l.read(reading{from: from, limit: limit, budget: int64(maxBytes), minOne: minOne})
 }
 
-// ReadChecked is Read, but returns ErrCorrupt if the last batch overlaps what follows it. No checksum covers a base offset,
-// and the receiver can compare only the other batches with their successors. It costs a lookup in the index.
-func (l *Log) ReadChecked(from, limit model.Offset, maxBytes int, minOne bool) (Slice, error) {
-	return l.read(from, limit, maxBytes, minOne, true)
-}
+const noLimit = model.Offset(math.MaxInt64)
 
-func (l *Log) read(from, limit model.Offset, maxBytes int, minOne, checked bool) (Slice, error) {
+func (l *Log) read(request reading) (Slice, error) {
+	from := request.from
 	for try := 0; ; {
 		if l.closed.Load() {
 			return Slice{}, ErrClosed
@@ -146,7 +166,8 @@ func (l *Log) read(from, limit model.Offset, maxBytes int, minOne, checked bool)
 			}
 			return Slice{}, fmt.Errorf("read at %d, log is [%d, %d): %w", from, start, end, ErrOffsetOutOfRange)
 		}
-		r := reading{l: l, v: v, end: end, from: from, limit: min(limit, end), budget: int64(maxBytes), minOne: minOne, checked: checked}
+		r := request
+		r.l, r.v, r.end, r.limit = l, v, end, min(r.limit, end)
 		sl, err := r.find()
 		r.scan.close()
 		if cuts != l.cuts.Load() {
@@ -154,6 +175,7 @@ func (l *Log) read(from, limit model.Offset, maxBytes int, minOne, checked bool)
 			continue
 		}
 		if !stale(err) {
+			reportBadBatch(r.bad)
 			return sl, err
 		}
 		if try++; try == readTries {
@@ -171,7 +193,7 @@ func (l *Log) OverGap(off model.Offset) (model.Offset, error) {
 	}
 	defer sl.Release()
 	var scan headerScan
-	scan.aim(sl.h.f, sl.pos+int64(sl.n), sl.seg.base)
+	scan.aim(sl.h, sl.pos+int64(sl.n), sl.seg.base)
 	defer scan.close()
 	base := off
 	h, _, err := scan.header(sl.pos)
@@ -192,8 +214,11 @@ type reading struct {
 	from, limit model.Offset
 	budget      int64
 	minOne      bool
-	checked     bool
-	scan        headerScan
+	offsets     model.Offset // see Fetch
+	// unverified asks for the rest of a segment, from the result of seek on, to be passed to a verifier.
+	unverified bool
+	scan       headerScan
+	bad        error // the corruption at which the read has ended
 }
 
 // stale reports whether the error may come from a segment that left the log,
@@ -240,53 +265,100 @@ func (r *reading) inSegment(s *segment, upper model.Offset, active bool) (sl Sli
 	if err != nil {
 		return Slice{}, false, err
 	}
-	r.scan.aim(h.f, size, s.base)
+	r.scan.aim(h, size, s.base)
 	r.scan.damage = s.damaged()
-	pos, first, err := r.locate(s, size)
-	if err == nil && pos == size && d != nil { // the next record, too, may be among the missing ones
+	at, exact, err := s.seek(&r.scan, r.from)
+	rest := Slice{First: at.at, Next: upper, seg: s, h: h, pos: at.pos, n: int(size - at.pos)}
+	switch {
+	case err != nil || rest.n <= 0:
+	case r.unverified:
+		sl, found = rest, true
+	case exact && s.appends.isFresh(at.pos, r.l.tick()):
+		sl, err = r.takeFresh(rest)
+		found = true
+	default:
+		sl, found, err = r.takeVerified(rest, exact)
+	}
+	if err == nil && !found && d != nil { // the next record, too, may be among the missing ones
 		err = unreadable(r.from, d)
 	}
-	if err != nil || pos == size {
+	if err != nil {
 		h.release()
 		return Slice{}, false, err
 	}
-	stop, next, err := r.extent(s, pos, size, upper)
-	if r.checked && err == nil && stop > pos {
-		err = r.checkEnd(s, pos, stop, upper)
-	}
-	if err != nil || stop == pos {
+	if sl.n == 0 {
 		h.release()
-		return Slice{First: r.from, Next: r.from}, err == nil, err
+		return Slice{First: r.from, Next: r.from}, found, nil
 	}
-	return Slice{First: first, Next: next, seg: s, h: h, pos: pos, n: int(stop - pos)}, true, nil
+	return sl, true, nil
 }
 
-// locate finds the first batch whose last offset isn't below from.
-func (r *reading) locate(s *segment, size int64) (pos int64, first model.Offset, err error) {
-	rel := int64(r.from - s.base)
-	if rel <= 0 {
-		return 0, max(r.from, s.base), nil
+// takeFresh returns the start of rest that the limits allow. It reads at most a few headers.
+func (r *reading) takeFresh(rest Slice) (Slice, error) {
+	stop, next, err := r.extent(rest.seg, rest.pos, rest.pos+int64(rest.n), rest.Next)
+	if errors.Is(err, ErrCorrupt) {
+		r.bad = &badBatchError{rest.seg, err}
+		return Slice{}, r.bad
 	}
-	if pos, ok := s.hints.get(rel); ok && pos <= size {
-		return pos, r.from, nil
+	rest.Next, rest.n = next, int(stop-rest.pos)
+	return rest, err
+}
+
+// takeVerified returns the intact batches that the limits allow, from the first that reaches r.from on.
+func (r *reading) takeVerified(rest Slice, exact bool) (sl Slice, found bool, err error) {
+	if exact && r.budget < record.MinSize && !r.minOne { // a full response must not read every partition
+		return sl, true, nil
 	}
-	if pos, err = s.lookup(&r.scan, r.from); err != nil {
-		return 0, 0, err
+	expected := r.budget
+	if r.offsets > 0 || r.limit-r.from == 1 {
+		expected = 0
 	}
-	for pos = r.scan.over(pos); pos < size; pos = r.scan.over(pos) {
-		h, end, err := r.scan.header(pos)
-		if err != nil {
-			return 0, 0, err
+	v := r.l.newVerifier(rest, r.from, expected)
+	defer v.close()
+	for sl.n == 0 || !r.isComplete(sl, v.batches.peek()) {
+		b, pos, err := v.nextBatch()
+		if errors.Is(err, ErrBadBatch) {
+			r.bad = err
 		}
-		if h.LastOffset() >= r.from {
-			if h.Wrapper() {
-				return pos, r.from, nil
+		if sl.n > 0 && r.bad != nil {
+			break
+		}
+		if err == io.EOF {
+			if rest.Next <= r.limit {
+				sl.Next = rest.Next
 			}
-			return pos, h.HeaderOffset(), nil
+			return sl, sl.n > 0, nil
 		}
-		pos = end
+		if err != nil {
+			return Slice{}, false, err
+		}
+		if !r.fits(sl, b) {
+			break
+		}
+		if sl.n == 0 {
+			if sl = (Slice{First: rest.First, seg: rest.seg, h: rest.h, pos: pos}); b.Wrapper() {
+				sl.First = r.from
+			} else if !exact || r.offsets > 0 {
+				sl.First = b.HeaderOffset()
+			}
+		}
+		sl.n, sl.Next = sl.n+len(b), b.NextOffset()
 	}
-	return size, r.from, nil
+	if sl.n > 0 {
+		sl.seg.hints.put(int64(sl.Next-sl.seg.base), sl.pos+int64(sl.n))
+	}
+	return sl, true, nil
+}
+
+// fits reports whether the limits allow the batch with header h after sl.
+func (r *reading) fits(sl Slice, h record.Batch) bool {
+	return h.LastOffset() < r.limit && (int64(sl.n)+frameSize(h) <= r.budget || sl.n == 0 && r.minOne)
+}
+
+// isComplete reports whether sl ends before the unverified header next, which may be nil. If that header is corrupt, the
+// following read begins with it.
+func (r *reading) isComplete(sl Slice, next record.Batch) bool {
+	return next != nil && !r.fits(sl, next) || r.offsets > 0 && sl.Next-max(r.from, sl.First) >= r.offsets
 }
 
 // extent finds where the batches end that budget and limit allow, and the
@@ -335,70 +407,4 @@ func (r *reading) extent(s *segment, pos, size int64, upper model.Offset) (stop 
 		s.hints.put(int64(next-s.base), stop)
 	}
 	return stop, next, nil
-}
-
-// checkEnd compares the last batch in [pos, stop) with the next one, or with the end of the segment.
-func (r *reading) checkEnd(s *segment, pos, stop int64, upper model.Offset) error {
-	indexed, err := s.search(&r.scan, func(p place) bool { return p.pos() < stop })
-	if err != nil {
-		return err
-	}
-	last := model.NoOffset
-	for pos = max(pos, indexed.pos()); pos < stop; {
-		h, end, err := r.scan.header(pos)
-		if err != nil {
-			return err
-		}
-		last, pos = h.LastOffset(), end
-	}
-	if next, _, err := r.scan.header(stop); err == nil { // otherwise the segment ends, or the next read fails
-		upper = min(upper, next.HeaderOffset())
-	}
-	if last >= upper {
-		return fmt.Errorf("segment %d: offset %d precedes offset %d: %w", s.base, last, upper, ErrCorrupt)
-	}
-	return nil
-}
-
-// Batches reads all batches from the one that contains from to the log end, in
-// order. The batch passed to fn is valid until fn returns. An error of fn ends
-// the scan and is returned. Not for hot paths: it allocates a buffer of 1 MiB,
-// or of the largest batch.
-func (l *Log) Batches(from model.Offset, fn func(record.Batch) error) error {
-	from = max(from, l.Start())
-	for from < l.End() {
-		sl, err := l.Read(from, l.End(), maxSegmentBytes, true)
-		if err != nil {
-			return err
-		}
-		next, err := sl.each(from, fn)
-		sl.Release()
-		if err != nil {
-			return err
-		}
-		if next <= from {
-			return nil
-		}
-		from = next
-	}
-	return nil
-}
-
-func (s Slice) each(from model.Offset, fn func(record.Batch) error) (model.Offset, error) {
-	if s.n == 0 {
-		return s.Next, nil
-	}
-	scan := newBatchScan(s.h.f, s.pos, s.pos+int64(s.n))
-	for {
-		b, _, err := scan.next()
-		if err == io.EOF {
-			return s.Next, nil
-		}
-		if err == nil && b.LastOffset() >= from {
-			err = fn(b)
-		}
-		if err != nil {
-			return 0, err
-		}
-	}
 }

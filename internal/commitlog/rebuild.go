@@ -16,6 +16,7 @@ import (
 
 // rebuilt tells that a file was replaced.
 func (l *Log) rebuilt(file string, why error) {
+	l.rebuilds.Add(1)
 	if isIncomplete(why) {
 		l.o.Log.Info("completed an index", "dir", l.Dir(), "file", file, "reason", why)
 		return
@@ -77,8 +78,7 @@ func (s *segment) intact(x extent, fn func(b record.Batch, pos int64)) error {
 		return err
 	}
 	defer h.release()
-	w := s.walk(h.f, resumeAt{at: s.base}, x.size, x.upper)
-	w.then = x.then
+	w := s.walk(h, resumeAt{at: s.base}, x)
 	for {
 		b, pos, err := w.step()
 		switch {

@@ -22,6 +22,7 @@ import (
 //	checksum                             (truncateTorn)                    the log goes on behind it
 //	the same, with nothing intact up     -                                 damage up to the point: the log goes on
 //	to the point                                                           there, in a new segment (beginBehindDamage)
+//	a bad sector                         damage, as below the point (skipBadSector)
 //	a gap after a segment that we have   its end never reached the disk:   nothing, unless the segment list
 //	not listed as complete               the later go (checkHole)          shows a loss (findRemovedSegments)
 //	a whole listed segment is missing    damage (findRemovedSegments)
@@ -282,9 +283,18 @@ func (ld *loader) scanSegment(s *segment, from resumeAt, upper model.Offset, txn
 		return scanned{}, err
 	}
 	defer h.release()
-	w := s.walk(h.f, from, size, upper)
+	w := s.walk(h, from, extent{size: size, upper: upper})
 	w.epochs = ld.savedEpochs
+	if upper == math.MaxInt64 && (ld.o.Clean || !ld.o.Config.Compact) { // otherwise a truncation may have left the point in a gap
+		w.end = ld.o.RecoveryPoint
+	}
+	if i := floorSegment(ld.segs, s.base); i > 0 {
+		w.before = ld.segs[i-1]
+	}
 	for {
+		if w.live = nil; res.end < ld.o.RecoveryPoint { // invariant 5
+			w.live = s
+		}
 		b, pos, err := w.step()
 		if err == io.EOF {
 			break
@@ -330,6 +340,9 @@ func (ld *loader) scanSegment(s *segment, from resumeAt, upper model.Offset, txn
 // torn it, and the log ends before it. Below, it is damage, and w goes on behind it,
 // unless all that was synced lies below the log start, where nobody misses it.
 func (ld *loader) judgeDamage(s *segment, w *walk, res *scanned, why error) error {
+	if errors.Is(why, errBadSector) {
+		return ld.skipBadSector(s, w, res, why)
+	}
 	if max(res.end, ld.o.LogStart) >= ld.durable {
 		res.bad = why
 		return nil
@@ -351,6 +364,46 @@ func (ld *loader) judgeDamage(s *segment, w *walk, res *scanned, why error) erro
 	ld.noteDamage(s, d)
 	res.pos, res.end = d.End, d.Next
 	return nil
+}
+
+// skipBadSector records a corrupt range, because a read error is no evidence of a torn write. If the range hides the log end,
+// it has at least one offset, so that it is reported.
+func (ld *loader) skipBadSector(s *segment, w *walk, res *scanned, why error) error {
+	d, err := w.skip(why)
+	if err != nil {
+		return err
+	}
+	if res.hidden = d.Next == math.MaxInt64; res.hidden {
+		d.Next = max(ld.o.RecoveryPoint, d.After+1)
+	}
+	d.Segment, ld.unreadableTail = s.base, ld.unreadableTail || res.hidden || d.Next > ld.durable
+	ld.o.Log.Warn("log has a bad sector", "dir", ld.Dir(), "offset", d.After, "next", d.Next, "segment", s.base, "error", why)
+	s.noteDamage(d)
+	res.pos, res.end = d.End, d.Next
+	return nil
+}
+
+// MayLackTail reports whether Open has met a bad sector above the recovery point or at the log end. The log may then lack
+// records that were flushed, and nothing tells how many.
+func (l *Log) MayLackTail() bool { return l.unreadableTail }
+
+// verifyUnexpectedEnd verifies the last batches of a cleanly closed log if their headers disagree with the recovery point.
+func (ld *loader) verifyUnexpectedEnd(s *segment, h *handle) error {
+	if point := ld.o.RecoveryPoint; point <= s.base || point == s.base+model.Offset(place(s.tail.Load()).rel()) {
+		return nil
+	}
+	var from resumeAt
+	if v := s.mem.Load().places.view(); len(v) > 1 { // the last entry may be that of the last batch
+		from.pos = v[len(v)-2].pos()
+	}
+	w := s.walk(h, from, extent{size: s.size(), upper: math.MaxInt64})
+	for w.end = ld.o.RecoveryPoint; ; {
+		if _, _, err := w.step(); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
 }
 
 // resetAborted empties a transaction index that is about to be built again.

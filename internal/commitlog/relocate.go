@@ -91,3 +91,10 @@ func (e *env) readFile(base model.Offset, suffix string) ([]byte, error) {
 	defer e.dirMu.RUnlock()
 	return vfs.ReadFile(e.fs, e.path(base, suffix))
 }
+
+// readDerived is readFile for a file that can be rebuilt from the segments.
+func (e *env) readDerived(base model.Offset, suffix string) ([]byte, error) {
+	e.dirMu.RLock()
+	defer e.dirMu.RUnlock()
+	return vfs.ReadFile(e.derivedFS(), e.path(base, suffix))
+}

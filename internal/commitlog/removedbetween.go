@@ -94,14 +94,7 @@ func (ld *loader) findRemovedSegments() error {
 func (ld *loader) checkRemovedSegment(before *segment, listed listedSegment, next model.Offset) error {
 	sl, err := ld.Read(max(listed.base, ld.Start()), next, 0, true)
 	defer sl.Release()
-	found := false
-	if err == nil {
-		_, err = sl.each(listed.base, func(b record.Batch) error {
-			found = b.CheckCRC() == nil // a corrupt batch can claim offsets that it never had
-			return nil
-		})
-	}
-	if found || err != nil && !errors.Is(err, ErrCorrupt) {
+	if sl.n > 0 || err != nil && !errors.Is(err, ErrCorrupt) { // a corrupt batch can claim offsets that it never had
 		return err
 	}
 	if ld.noteRemoved(before, Hole{listed.base, next}) {

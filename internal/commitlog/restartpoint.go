@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"slices"
 	"sort"
@@ -305,7 +306,7 @@ func (ld *loader) loadUpTo(s *segment, at model.Offset) (resumeAt, error) {
 	}
 	size := s.size()
 	s.useSavedIndex(x)
-	pos, err := s.walkTo(h.f, at)
+	pos, err := s.walkTo(h, at)
 	if err == nil {
 		err = s.checkActiveStamps()
 	}
@@ -383,7 +384,7 @@ func (ld *loader) readIndexBackwards(s *segment, suffix string, entrySize int, p
 // walkTo reads the headers between the last index entry and at, and returns
 // the position of at. Nothing else of the batches is looked at: they are below
 // the recovery point.
-func (s *segment) walkTo(f vfs.File, at model.Offset) (int64, error) {
+func (s *segment) walkTo(f io.ReaderAt, at model.Offset) (int64, error) {
 	x := s.mem.Load()
 	var scan headerScan
 	scan.aim(f, s.size(), s.base)
@@ -445,7 +446,7 @@ func (ld *loader) truncateIndexes(s *segment, at model.Offset) error {
 		return nil
 	}
 	name := ld.path(s.base, txnSuffix)
-	p, err := vfs.ReadFile(ld.fs, name)
+	p, err := vfs.ReadFile(ld.derivedFS(), name)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -65,8 +66,9 @@ func (s *headerScan) header(pos int64) (h record.Batch, end int64, err error) {
 	need := min(record.HeaderSize, s.size-pos) // a legacy message can be shorter
 	if pos < s.at || pos+need > s.at+int64(s.have) {
 		n := min(int64(s.want), s.size-pos)
-		if got, err := s.f.ReadAt(s.buf[:n], pos); err == io.EOF && len(s.damage) > 0 && int64(got) >= need {
-			n = int64(got) // the batches before the end of a shortened file stay readable, once that is known
+		got, err := s.f.ReadAt(s.buf[:n], pos)
+		if int64(got) >= need && (err == io.EOF && len(s.damage) > 0 || errors.Is(err, errBadSector)) {
+			n = int64(got) // the batches before a bad sector stay readable, like those before the known end of a shortened file
 		} else if err == io.EOF {
 			s.have = 0
 			return nil, 0, fmt.Errorf("position %d: file ends before %d: %w", pos, s.size, ErrCorrupt)
@@ -121,6 +123,9 @@ type batchScan struct {
 	buf  []byte
 	p    []byte // the unread part of buf
 	pos  int64  // position of p[0]
+
+	// If block is set, a read takes at most that much, or one batch. until is where the reader expects to stop.
+	block, until int64
 }
 
 func newBatchScan(f io.ReaderAt, pos, size int64) *batchScan {
@@ -158,30 +163,53 @@ func (s *batchScan) fill(unread int64) error {
 	if need > unread {
 		return fmt.Errorf("position %d: batch of %d bytes, but only %d remain in the file: %w", s.pos, need, unread, ErrCorrupt)
 	}
+	n := min(unread, max(need, int64(len(s.buf))))
+	if s.block > 0 { // the next header comes along, which saves a read
+		n = min(unread, max(need, min(s.block, s.readAhead()))+record.HeaderSize)
+	}
 	buf := s.buf
-	if need > int64(len(buf)) {
-		buf = make([]byte, need)
+	if n > int64(len(buf)) {
+		buf = make([]byte, n)
 	}
 	have := copy(buf, s.p) // the begin of the next batch isn't read twice
-	n := min(unread, int64(len(buf)))
-	if err := readFull(s.f, buf[have:n], s.pos+int64(have)); err != nil {
-		return err
+	got, err := s.f.ReadAt(buf[have:n], s.pos+int64(have))
+	if s.buf, s.p = buf, buf[:have+got]; int64(len(s.p)) >= need && errors.Is(err, errBadSector) {
+		return nil
 	}
-	s.buf, s.p = buf, buf[:n]
-	return nil
+	return readResult(got, int(n)-have, s.pos+int64(have), err)
+}
+
+// readAhead doubles for a reader that needs more than it has expected.
+func (s *batchScan) readAhead() int64 {
+	if s.pos < s.until {
+		return s.until - s.pos
+	}
+	return max(s.pos-s.until, scanBlock)
+}
+
+// peek returns the unverified header of the next batch, or nil if the buffer lacks it.
+func (s *batchScan) peek() record.Batch {
+	if len(s.p) < record.HeaderSize {
+		return nil
+	}
+	return s.p[:record.HeaderSize]
 }
 
 // frameSize is how long a batch says that it is, from at least 12 bytes of it.
 func frameSize(p []byte) int64 { return 12 + int64(int32(binary.BigEndian.Uint32(p[8:]))) }
 
-// readFull fills p. ErrCorrupt: the file ends before; ErrIO.
+// readFull fills p. ErrCorrupt: the file ends before, or has a bad sector; ErrIO.
 func readFull(f io.ReaderAt, p []byte, pos int64) error {
 	n, err := f.ReadAt(p, pos)
+	return readResult(n, len(p), pos, err)
+}
+
+func readResult(got, want int, pos int64, err error) error {
 	switch {
-	case n == len(p):
+	case got == want:
 		return nil
 	case err == io.EOF:
-		return fmt.Errorf("position %d: file ends before %d: %w", pos, pos+int64(len(p)), ErrCorrupt)
+		return fmt.Errorf("position %d: file ends before %d: %w", pos, pos+int64(want), ErrCorrupt)
 	}
 	return ioError(err)
 }

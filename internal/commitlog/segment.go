@@ -30,6 +30,10 @@ type env struct {
 	doubt      func(off model.Offset, why error)
 
 	limitReadAhead bool // Options.LimitReadAhead
+
+	badSectors func() *BadSectors // Options.BadSectors
+	clock      func() time.Time   // Options.Now
+	rebuilds   atomic.Uint32      // of derived files, so far
 }
 
 func (e *env) path(base model.Offset, suffix string) string {
@@ -59,6 +63,7 @@ type segment struct {
 	largest atomic.Pointer[stamp]
 	sampled atomic.Pointer[sampledRange] // see stampsComplete
 	hints   hints
+	appends appendMarks
 	cut     atomic.Int64 // bytes from here on are no longer this segment's
 	dead    atomic.Bool  // renamed, removed or replaced
 	damage  atomic.Pointer[[]Damage]
@@ -145,7 +150,7 @@ func (s *segment) file() (*handle, error) {
 	if err != nil {
 		return nil, ioError(err)
 	}
-	h := s.env.newHandle(f)
+	h := s.newHandle(f)
 	h.refs.Store(2)
 	s.open.Store(h)
 	s.used.Store(true)
@@ -241,7 +246,7 @@ func (s *segment) doubt(why error) {
 
 // readStamps returns the time index of a closed segment.
 func (s *segment) readStamps() ([]stamp, error) {
-	p, err := s.env.readFile(s.base, timeSuffix)
+	p, err := s.env.readDerived(s.base, timeSuffix)
 	if err != nil {
 		return nil, ioError(err)
 	}

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"io"
 	"slices"
 
 	"tidemark/internal/model"
@@ -143,14 +144,24 @@ func (s *segment) restoreLostStamp() {
 	s.sampled.Store(nil)
 }
 
-// scanStamps reads all headers, adds the time index entry for each offset index entry of x, and returns the largest timestamp.
+// scanStamps verifies all batches, adds the time index entry for each offset index entry of x, and returns the largest
+// timestamp. It steps over known damage, and fails at other damage: retention must not act on a corrupt timestamp.
 func (s *segment) scanStamps(x *memIndex) (largest stamp, err error) {
 	largest.ts = -1
 	places := x.places.view()
 	err = s.headers(func(scan *headerScan) error {
-		for pos := scan.over(0); pos < scan.size; pos = scan.over(pos) {
-			b, end, err := scan.header(pos)
-			if err != nil {
+		w := s.walk(scan.f, resumeAt{}, extent{size: scan.size, upper: noLimit - 1})
+		for {
+			if end := scan.over(w.scan.pos); end != w.scan.pos {
+				w.scan.pos, w.scan.p = min(end, scan.size), nil
+			}
+			b, pos, err := w.step()
+			switch {
+			case err == io.EOF:
+				return nil
+			case errors.Is(err, ErrCorrupt):
+				return &badBatchError{s, err}
+			case err != nil:
 				return err
 			}
 			if b.MaxTimestamp() > largest.ts {
@@ -159,9 +170,7 @@ func (s *segment) scanStamps(x *memIndex) (largest stamp, err error) {
 			for ; len(places) > 0 && places[0].pos() <= pos; places = places[1:] {
 				x.addStamp(largest)
 			}
-			pos = end
 		}
-		return nil
 	})
 	return largest, err
 }

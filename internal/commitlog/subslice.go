@@ -58,5 +58,5 @@ func (c cachedFile) ReadAt(p []byte, pos int64) (int, error) {
 	if c.s.seg.env.tailCache.read(c.s.seg, p, pos) {
 		return len(p), nil
 	}
-	return c.s.h.f.ReadAt(p, pos)
+	return c.s.h.ReadAt(p, pos)
 }

@@ -280,9 +280,13 @@ func FuzzStartSnapshot(f *testing.F) {
 }
 
 func TestScrubKeepsTheRemoteEpochs(t *testing.T) {
-	l := tieredLog(t, tieredOptions(newMem(t)))
+	o := tieredOptions(newMem(t))
+	l := tieredLog(t, o)
 	offload(t, l, 20)
-	l.epochs.set([]EpochEntry{{1, 0}, {2, 10}, {3, 20}, {4, 35}})
+	must(t, l.Close(true))
+	must(t, writePlain(o.FS, l.file(epochFileName), EncodeEpochs([]EpochEntry{{1, 0}, {2, 10}, {3, 20}, {4, 35}})))
+	o.Clean = true
+	l = open(t, o)
 	res, err := l.Scrub(0).Step(1 << 20)
 	if must(t, err); !res.Done || !slices.Equal(l.Epochs(), tieredEpochs) {
 		t.Errorf("epochs are %v", l.Epochs())

@@ -148,7 +148,7 @@ func (s *segment) headers(fn func(*headerScan) error) error {
 	}
 	defer h.release()
 	var scan headerScan
-	scan.aim(h.f, s.size(), s.base)
+	scan.aim(h, s.size(), s.base)
 	scan.damage = s.damaged()
 	defer scan.close()
 	return fn(&scan)
@@ -157,6 +157,9 @@ func (s *segment) headers(fn func(*headerScan) error) error {
 // checkStamp compares an entry of the time index with its batch. errMisplaced: it is wrong.
 func (s *segment) checkStamp(t stamp) error {
 	at := s.base + model.Offset(t.rel)
+	if _, damaged := s.damageAt(at); damaged { // the entry is all that is known of that batch
+		return nil
+	}
 	return s.headers(func(scan *headerScan) error {
 		pos, err := s.lookup(scan, at)
 		if err != nil {
@@ -193,48 +196,21 @@ type stop struct{}
 
 func (stop) Error() string { return "stop" }
 
-// scanFrom calls fn with the batches of [from, limit) whose header satisfies wanted. It reads only the headers
-// of the others. fn may return errStop.
-func (l *Log) scanFrom(from, limit model.Offset, wanted func(header record.Batch) bool, fn func(record.Batch) error) error {
-	for from < limit {
-		sl, err := l.Read(from, l.End(), maxSegmentBytes, true)
-		if err != nil || sl.n == 0 {
-			return err
-		}
-		err = sl.eachWanted(limit, wanted, fn)
-		sl.Release()
-		if err == errStop {
-			return nil
-		}
-		if err != nil || sl.Next <= from {
-			return err
-		}
-		from = sl.Next
+// scanFrom calls fn with the verified batches that begin in [from, limit), or contain from. fn may return errStop.
+func (l *Log) scanFrom(from, limit model.Offset, fn func(record.Batch) error) error {
+	if from >= limit {
+		return nil
 	}
-	return nil
-}
-
-func (s Slice) eachWanted(limit model.Offset, wanted func(header record.Batch) bool, fn func(record.Batch) error) error {
-	var scan headerScan
-	scan.aim(s.h.f, s.pos+int64(s.n), s.seg.base)
-	defer scan.close()
-	for pos, next := s.pos, s.First; pos < scan.size && next < limit; {
-		h, end, err := scan.header(pos)
-		if err != nil {
+	err := l.eachVerified(from, 0, func(b record.Batch) error {
+		if err := fn(b); err != nil || b.NextOffset() < limit {
 			return err
 		}
-		if wanted(h) {
-			b, _, err := newBatchScan(s.h.f, pos, end).next()
-			if err == nil {
-				err = fn(b)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		pos, next = end, h.NextOffset()
+		return errStop
+	})
+	if err == errStop {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // MaxTimestampOffset finds the first record with the largest timestamp below
@@ -303,12 +279,12 @@ func (l *Log) largestIn(v []*segment, i int, start, limit model.Offset) (ts int6
 	if ts >= 0 && off < start { // that record was deleted, and the index does not know the second largest
 		ts, from = -1, start
 	}
-	err = l.scanFrom(max(from, start), upper, func(h record.Batch) bool {
-		if h.LastOffset() < limit && h.MaxTimestamp() > ts {
+	err = l.scanFrom(max(from, start), min(upper, limit), func(h record.Batch) error {
+		if h.LastOffset() < min(upper, limit) && h.MaxTimestamp() > ts {
 			ts, off = h.MaxTimestamp(), h.LastOffset()
 		}
-		return false
-	}, nil)
+		return nil
+	})
 	return ts, off, err
 }
 
@@ -316,7 +292,10 @@ func (l *Log) largestIn(v []*segment, i int, start, limit model.Offset) (ts int6
 func (l *Log) firstAtOrAfter(ts int64, from, limit model.Offset, m record.Meter) (
 	off model.Offset, at int64, epoch model.LeaderEpoch, ok bool, err error) {
 	start := l.Start()
-	err = l.scanFrom(from, limit, func(h record.Batch) bool { return h.MaxTimestamp() >= ts }, func(b record.Batch) error {
+	err = l.scanFrom(from, limit, func(b record.Batch) error {
+		if b.MaxTimestamp() < ts {
+			return nil
+		}
 		// The batch may have the time in a record below the log start or beyond the limit.
 		for r, err := range b.Skim(maxDecompressed, m) {
 			if err != nil {

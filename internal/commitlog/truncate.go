@@ -104,7 +104,7 @@ func (l *Log) StoredEndBelow(off model.Offset) (model.Offset, error) {
 		return off, nil
 	}
 	s := v[floorSegment(v, off)]
-	cut, err := s.findCut(off)
+	cut, err := l.findCut(s, off)
 	if err != nil {
 		return 0, err
 	}
@@ -214,7 +214,7 @@ func (l *Log) truncateAt(off model.Offset) error {
 
 // planTruncation finds where to cut s, and makes the segment that is left. It changes no file.
 func (l *Log) planTruncation(s *segment, off model.Offset) (cutPoint, *segment, error) {
-	cut, err := s.findCut(off)
+	cut, err := l.findCut(s, off)
 	if err != nil {
 		return cut, nil, err
 	}
@@ -233,38 +233,35 @@ type cutPoint struct {
 }
 
 // findCut finds the first batch whose last offset isn't below off.
-func (s *segment) findCut(off model.Offset) (cutPoint, error) {
+func (l *Log) findCut(s *segment, off model.Offset) (cutPoint, error) {
 	if off <= s.base { // all of it, whatever is in it
 		return cutPoint{0, s.base}, nil
 	}
 	if d, ok := s.damageAt(off); ok {
 		return cutPoint{d.Position, d.After}, nil
 	}
-	h, err := s.file()
+	x, ok := l.currentExtent(s)
+	if !ok {
+		return cutPoint{}, errGone
+	}
+	if d := s.damageFrom(off); d != nil {
+		x.size, x.upper = d.Position, d.After
+	}
+	rest, err := s.unverifiedFrom(off, x)
 	if err != nil {
 		return cutPoint{}, err
 	}
-	defer h.release()
-	var scan headerScan
-	scan.aim(h.f, s.size(), s.base)
-	scan.damage = s.damaged()
-	defer scan.close()
-	pos, err := s.lookup(&scan, off)
-	if err != nil {
+	defer rest.Release()
+	v := l.newVerifier(rest, off, 0)
+	defer v.close()
+	switch b, pos, err := v.nextBatch(); {
+	case err == io.EOF:
+		return cutPoint{x.size, off}, nil
+	case err != nil:
 		return cutPoint{}, err
+	default:
+		return cutPoint{pos, min(off, b.BaseOffset())}, nil
 	}
-	for pos = scan.over(pos); pos < s.size(); pos = scan.over(pos) {
-		b, end, err := scan.header(pos)
-		if err != nil {
-			return cutPoint{}, err
-		}
-		if b.LastOffset() >= off {
-			base, err := scan.baseOffset(b, pos)
-			return cutPoint{pos, max(min(off, base), s.base)}, err
-		}
-		pos = end
-	}
-	return cutPoint{pos, off}, nil
 }
 
 // shortened returns a segment for what the cut leaves, with its index on the
@@ -291,7 +288,7 @@ func (l *Log) shortened(s *segment, cut cutPoint) (*segment, error) {
 	r.setTail(int64(cut.next-s.base), cut.pos)
 	r.keepDamage(s, cut.next)
 	r.keepSampled(s)
-	return r, r.rescanTail(h.f)
+	return r, r.rescanTail(h)
 }
 
 // truncateFile shortens the segment's files to what shortened made of them.

@@ -71,7 +71,7 @@ func (c *confirmation) scan(s *segment, pos int64) (done bool, err error) {
 	}
 	defer h.release()
 	var scan headerScan
-	scan.aim(h.f, s.size(), s.base)
+	scan.aim(h, s.size(), s.base)
 	defer scan.close()
 	for pos < scan.size {
 		inSlice := s == c.sl.seg && pos < c.sl.pos+int64(c.sl.n)
@@ -105,7 +105,7 @@ func (c *confirmation) marker(h *handle, pos, end int64) error {
 		return ErrUnverified
 	}
 	b := make(record.Batch, end-pos)
-	if err := readFull(h.f, b, pos); err != nil {
+	if err := readFull(h, b, pos); err != nil {
 		return err
 	}
 	if b.CheckCRC() != nil {

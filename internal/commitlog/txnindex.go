@@ -72,10 +72,10 @@ func (s *segment) readAborted() ([]AbortedTxn, error) {
 	return s.parseTxnIndex(p[:sum.bytes()])
 }
 
-// readTxnIndex returns the contents of the index file, or nothing if there is none.
+// readTxnIndex returns the contents of the index file, or nothing if it is missing or has a bad sector.
 func (s *segment) readTxnIndex() ([]byte, error) {
-	p, err := s.env.readFile(s.base, txnSuffix)
-	if s.lacksIndex(err) {
+	p, err := s.env.readDerived(s.base, txnSuffix)
+	if s.lacksIndex(err) || errors.Is(err, errBadSector) {
 		return nil, nil
 	}
 	return p, ioError(err)

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"math"
 
@@ -120,8 +121,8 @@ func parseTxnSums(p []byte) map[model.Offset]savedTxnSum {
 func (ld *loader) loadTxnSums() error {
 	var saved map[model.Offset]savedTxnSum
 	if _, exists := ld.files.size(txnSumsFileName); exists {
-		p, err := vfs.ReadFile(ld.fs, ld.file(txnSumsFileName))
-		if err != nil {
+		p, err := vfs.ReadFile(ld.derivedFS(), ld.file(txnSumsFileName))
+		if err != nil && !errors.Is(err, errBadSector) {
 			return ioError(err)
 		}
 		saved = parseTxnSums(p)

@@ -93,8 +93,7 @@ func (c *abortScan) advance(x extent) error {
 		return err
 	}
 	defer h.release()
-	w := c.s.walk(h.f, c.from, x.size, x.upper)
-	w.then = x.then
+	w := c.s.walk(h, c.from, x)
 	for {
 		b, _, err := w.step()
 		switch {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/bits"
 
 	"tidemark/internal/model"
 	"tidemark/internal/record"
@@ -21,12 +22,25 @@ type walk struct {
 	then   *segment          // the next one; nil: not to be looked at
 	epochs []EpochEntry      // of the checkpoint; see mayResetEpoch
 	bad    int64             // position of what step has refused
+
+	// live is the segment if epochs should describe its batches, and before is the previous segment. Both may be nil.
+	live, before *segment
+	// end is the recovery point, at which a batch ends, for the recovery of the last segment; otherwise 0.
+	end model.Offset
 }
 
-// walk begins at a batch boundary; upper is where the segment ends.
-func (s *segment) walk(f io.ReaderAt, from resumeAt, size int64, upper model.Offset) *walk {
-	return &walk{scan: newBatchScan(f, from.pos, size), base: s.base, next: max(from.at, s.base), upper: upper, epoch: model.NoLeaderEpoch,
-		epochs: s.env.epochs.entries()}
+// walk begins at a batch boundary.
+func (s *segment) walk(f io.ReaderAt, from resumeAt, x extent) *walk {
+	return new(s.newWalk(newBatchScan(f, from.pos, x.size), from.at, x))
+}
+
+func (s *segment) newWalk(scan *batchScan, next model.Offset, x extent) walk {
+	w := walk{scan: scan, base: s.base, next: max(next, s.base), upper: x.upper, epoch: model.NoLeaderEpoch,
+		then: x.then, before: x.before, epochs: s.env.epochs.entries()}
+	if x.live {
+		w.live = s
+	}
+	return w
 }
 
 var errHole = fmt.Errorf("records are missing before the next segment: %w", ErrCorrupt)
@@ -75,17 +89,28 @@ func (w *walk) check(b record.Batch, end int64) error {
 		return errOverlap
 	case epoch < w.epoch && epoch != model.NoLeaderEpoch && !mayResetEpoch(w.epochs, b): // a topic's format may have been downgraded
 		return fmt.Errorf("leader epoch %d after %d: %w", epoch, w.epoch, ErrCorrupt)
-	case base > w.next || epoch > w.epoch:
-		return w.checkJump(b, end)
+	case base > w.next && end == w.scan.size && w.next+b.NextOffset()-base == w.end:
+		return fmt.Errorf("batch [%d, %d] leaves a gap in which it would end at the recovery point %d: %w",
+			base, b.LastOffset(), w.end, ErrOffsetOrder)
+	}
+	newEpoch := false
+	if epoch != model.NoLeaderEpoch && !w.matchesCache(b) {
+		if err := w.checkAgainstCache(b, end); err != nil {
+			return err
+		}
+		newEpoch = epoch > w.epochBefore(end-int64(len(b)))
+	}
+	if gap := base > w.next; gap || newEpoch {
+		return w.checkJump(b, end, gap, newEpoch)
 	}
 	return nil
 }
 
 // checkJump looks at the batch behind one that leaves a gap before it, as
-// compaction does, or begins a leader epoch. Base offset and epoch lie outside the
+// compaction does, or begins a leader epoch that the cache lacks. Both lie outside the
 // checksum, and a flipped bit in them looks just so, but for the next batch, which
 // goes on from the old ones.
-func (w *walk) checkJump(b record.Batch, end int64) error {
+func (w *walk) checkJump(b record.Batch, end int64, gap, newEpoch bool) error {
 	next := batchScan{f: w.scan.f, size: w.scan.size, pos: end}
 	if end == w.scan.size && w.then != nil {
 		h, err := w.then.file()
@@ -93,7 +118,7 @@ func (w *walk) checkJump(b record.Batch, end int64) error {
 			return nil // it is leaving the log
 		}
 		defer h.release()
-		next = batchScan{f: h.f, size: w.then.size()}
+		next = batchScan{f: h, size: w.then.size()}
 	}
 	var p [record.MinSize]byte
 	if next.pos+int64(len(p)) > next.size {
@@ -107,9 +132,9 @@ func (w *walk) checkJump(b record.Batch, end int64) error {
 	h := record.Batch(p[:])
 	contradicts := func(base model.Offset) bool {
 		if base < b.NextOffset() {
-			return base >= w.next
+			return gap && base >= w.next
 		}
-		return h.LeaderEpoch() >= max(w.epoch, 0) && h.LeaderEpoch() < b.LeaderEpoch() && !predatesEpochs(w.epochs, b)
+		return newEpoch && h.LeaderEpoch() >= max(w.epoch, 0) && h.LeaderEpoch() < b.LeaderEpoch() && !predatesEpochs(w.epochs, b)
 	}
 	if !h.Wrapper() && !contradicts(h.HeaderOffset()) {
 		return nil
@@ -121,8 +146,11 @@ func (w *walk) checkJump(b record.Batch, end int64) error {
 		return nil // it proves nothing
 	}
 	return fmt.Errorf("batch [%d, %d] of epoch %d is followed by one at %d of epoch %d: %w",
-		b.BaseOffset(), b.LastOffset(), b.LeaderEpoch(), n.BaseOffset(), n.LeaderEpoch(), ErrOffsetOrder)
+		b.BaseOffset(), b.LastOffset(), b.LeaderEpoch(), n.BaseOffset(), n.LeaderEpoch(), errContradicted)
 }
+
+// errContradicted means that either a batch or the next one has a corrupt header.
+var errContradicted = fmt.Errorf("%w", ErrOffsetOrder)
 
 // skip finds the next intact batch behind the one that step has refused, and
 // returns what lies in between. If there is none, the damage reaches to the end of
@@ -133,6 +161,9 @@ func (w *walk) skip(why error) (Damage, error) {
 	next, ok, err := p.at(w.scan.pos) // a frame that is intact leads there
 	if !ok && err == nil {
 		next, ok, err = p.search(d.Position + 1)
+	}
+	if ok {
+		next, ok, err = p.confirm(next, errors.Is(why, errContradicted))
 	}
 	if err != nil {
 		return d, err
@@ -150,12 +181,50 @@ type probe struct {
 	buf []byte
 }
 
+// followsZeros reports whether a zeroed range may end inside the base offset at pos.
+func (p *probe) followsZeros(pos int64) bool {
+	var before [32]byte
+	return pos >= int64(len(before)) && readFull(p.w.scan.f, before[:], pos-int64(len(before))) == nil && before == [32]byte{}
+}
+
+// confirm returns the first batch after damage, unless the damage may have lowered its base offset. That batch then
+// belongs to the damage. A contradicted base offset can have any error, and a zeroed one has lost its high bytes.
+func (p *probe) confirm(first resumeAt, contradicted bool) (resumeAt, bool, error) {
+	leastError := model.Offset(1)
+	if !contradicted {
+		if !p.followsZeros(first.pos) {
+			return first, true, nil
+		}
+		leastError <<= min((bits.Len64(uint64(first.at))+7)/8*8, 56)
+	}
+	scan := batchScan{f: p.w.scan.f, size: p.w.scan.size, pos: first.pos, buf: p.buf}
+	b, _, err := scan.next()
+	if err != nil { // it was readable a moment ago
+		return first, false, err
+	}
+	end := b.NextOffset()
+	if scan.pos == scan.size {
+		return first, p.w.upper-end < leastError || end == p.w.end, nil
+	}
+	second, ok, err := p.at(scan.pos)
+	if ok && second.at >= end && second.at-end < leastError {
+		return first, true, nil
+	}
+	if !ok && err == nil {
+		second, ok, err = p.search(scan.pos)
+	}
+	if !ok {
+		return second, false, err
+	}
+	return p.confirm(second, false)
+}
+
 // search tries every position from pos on.
 func (p *probe) search(pos int64) (resumeAt, bool, error) {
 	block := make([]byte, len(p.buf))
 	for size := p.w.scan.size; pos+record.MinSize <= size; {
 		n := min(int64(len(block)), size-pos)
-		if err := readFull(p.w.scan.f, block[:n], pos); errors.Is(err, ErrCorrupt) {
+		if err := readFull(zeroFilled{p.w.scan.f}, block[:n], pos); errors.Is(err, ErrCorrupt) {
 			break // the file was cut
 		} else if err != nil {
 			return resumeAt{}, false, err

@@ -1,11 +1,8 @@
 package corehost
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
-	"tidemark/internal/commitlog"
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/purgatory"
@@ -26,24 +23,15 @@ func (l replicaLog) Leads(epoch model.LeaderEpoch) bool {
 	return leads && current == epoch && !l.p.Suspended()
 }
 
-// Scan implements Log. It reports corruption to the replica, which then yields to an intact one.
+// Scan implements Log. The log reports corruption to the replica, which repairs it or yields to an intact one.
 func (l replicaLog) Scan(fn func(record.Batch) error) (model.Offset, error) {
-	next, end := l.p.LogStart(), l.p.LogEnd()
-	err := l.p.Log().Batches(next, func(b record.Batch) error {
+	end := l.p.LogEnd()
+	return end, l.p.Log().Batches(l.p.LogStart(), func(b record.Batch) error {
 		if b.BaseOffset() >= end {
 			return nil
 		}
-		if err := b.CheckCRC(); err != nil {
-			return fmt.Errorf("batch at %d: %w: %w", b.HeaderOffset(), commitlog.ErrCorrupt, err)
-		}
-		next = b.NextOffset()
 		return fn(b)
 	})
-	if errors.Is(err, commitlog.ErrCorrupt) && !errors.Is(err, commitlog.ErrDamaged) {
-		at, _ := l.p.Log().OverGap(next) // next itself if the header is unreadable
-		l.p.SuspectCorruption(at)
-	}
-	return end, err
 }
 
 // Append implements Log.

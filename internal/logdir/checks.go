@@ -63,6 +63,17 @@ func (r *Replica) Suspect(_ *partition.Partition, off model.Offset, why string) 
 	}
 }
 
+// doubt is commitlog.Options.OnDoubt.
+func (r *Replica) doubt(at model.Offset, why error) {
+	switch {
+	case r.P == nil: // openReplica reviews the damage
+	case errors.Is(why, commitlog.ErrBadBatch):
+		r.Suspect(r.P, at, partition.SuspectRead)
+	default:
+		r.Suspect(r.P, at, "index")
+	}
+}
+
 func (c *checks) run() {
 	for {
 		select {

@@ -47,7 +47,8 @@ type Dir struct {
 
 	ahead atomic.Bool // the file's recovery point of a log lies above its end
 
-	scrubPass atomic.Int64 // a time.Duration; see estimateScrubPass
+	scrubPass  atomic.Int64 // a time.Duration; see estimateScrubPass
+	badSectors commitlog.BadSectors
 
 	// Settle's work.
 	unnamed     []*Replica // new replicas without a partition.metadata

@@ -107,6 +107,8 @@ func whyKept(off, hw model.Offset, why replica.Reason) string {
 	switch why {
 	case replica.ReasonNoEpochs:
 		return fmt.Sprintf("records above the high watermark %d have no leader epoch and are fetched from the leader again", hw)
+	case replica.ReasonUnreadableTail:
+		return fmt.Sprintf("records from offset %d are unreadable and are fetched from the leader again", off)
 	case replica.ReasonLeaderLostStart:
 		return fmt.Sprintf("the leader has lost its oldest segments, and starts beyond this replica's records; high watermark %d", hw)
 	case replica.ReasonLeaderBehind:

@@ -164,11 +164,7 @@ func (d *Dir) openReplica(o partition.Options) (*Replica, error) {
 		OnReadError: r.readFailed, OnSegmentRecovered: rec.progress,
 		UsesWAL: true, RefuseFull: true, RestartBytes: ds.cfg.RestartBytes, OnDirty: func() { r.Dir().flushes.mark(r) },
 		OnBacklog: r.backlogGrew, OnUpkeep: r.markUpkeep, LimitReadAhead: ds.cfg.LimitReadAhead,
-		OnDoubt: func(at model.Offset, _ error) {
-			if r.P != nil { // else review finds it below
-				r.Suspect(r.P, at, "index")
-			}
-		},
+		OnDoubt: r.doubt, BadSectors: func() *commitlog.BadSectors { return &r.Dir().badSectors },
 		LastConfig:        o.LogOptions.LastConfig,
 		OnRebuilt:         func(file string, why error) { ds.tellRebuilt(tp, file, why) },
 		OnSuddenRetention: func(s commitlog.SuddenRetention) { ds.reportSuddenRetention(tp, s) },

@@ -64,3 +64,9 @@ func (p *Partition) complainsLocked(f *Fetch) bool {
 	times := r.n / complaintAfter
 	return r.n%complaintAfter == 0 && times&(times-1) == 0
 }
+
+// endsInDamageFrom reports whether all offsets from off to the log end are one corrupt range.
+func (p *Partition) endsInDamageFrom(off model.Offset) bool {
+	all := p.log.Damages()
+	return len(all) > 0 && all[len(all)-1].After <= off && all[len(all)-1].Next == p.log.End()
+}

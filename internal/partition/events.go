@@ -95,7 +95,7 @@ func kindOf(r replica.Reason) journal.Kind { // flat switch
 		return journal.ISRCommitted
 	case replica.ReasonISRReverted, replica.ReasonISRStale:
 		return journal.ISRRejected
-	case replica.ReasonDiverged, replica.ReasonLeaderBehind, replica.ReasonNoEpochs:
+	case replica.ReasonDiverged, replica.ReasonLeaderBehind, replica.ReasonNoEpochs, replica.ReasonUnreadableTail:
 		return journal.Truncated
 	case replica.ReasonBelowLogStart, replica.ReasonMissedTombstones, replica.ReasonTieredStart:
 		return journal.LogReset

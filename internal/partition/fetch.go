@@ -39,6 +39,8 @@ type Fetch struct {
 	Asked            int  // what a follower asked for; MaxBytes may be less, for want of room
 	MinOne           bool // at least one batch, even if larger than MaxBytes
 	Isolation        Isolation
+	// Offsets is how many offsets a share consumer can use, or 0. See commitlog.Fetch.
+	Offsets model.Offset
 	// MinBytes is the size below which the response is discarded and the fetch keeps waiting.
 	MinBytes int
 	// Pipelined marks a follower with several fetches in flight. Records are read from Cursor

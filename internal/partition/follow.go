@@ -202,6 +202,12 @@ func (p *Partition) writeReplicated(batches []byte, fetched, leaderStart model.O
 		}
 	}
 	first := record.Batch(batches).BaseOffset()
+	if first < end && p.endsInDamageFrom(first) { // recovery could not know where that batch ends
+		if err := p.truncate(first, replica.ReasonUnreadableTail); err != nil {
+			return commitlog.AppendInfo{}, err
+		}
+		end = p.log.End()
+	}
 	if first < end {
 		if p.log.LogStart() != end && leaderStart < end {
 			return commitlog.AppendInfo{}, fmt.Errorf("%s: batch at %d, log is [%d, %d): %w",

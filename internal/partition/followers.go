@@ -92,18 +92,12 @@ func (p *Partition) Troubled(follower model.BrokerID, t replica.Trouble) {
 // readLog finds what a fetch gets. Looking up the place may already wait for a
 // slow disk, which then counts for what a follower waits for.
 func (p *Partition) readLog(f *Fetch, limit model.Offset) (commitlog.Slice, []commitlog.AbortedTxn, error) {
-	if f.Replica < 0 && f.Isolation == ReadCommitted {
-		return p.log.ReadCommitted(f.Offset, limit, f.MaxBytes, f.MinOne)
-	}
 	if f.Replica < 0 {
-		slice, err := p.log.Read(f.Offset, limit, f.MaxBytes, f.MinOne)
-		return slice, nil, err
+		return p.log.Fetch(commitlog.Fetch{From: f.Offset, Limit: limit, MaxBytes: f.MaxBytes, MinOne: f.MinOne,
+			Aborted: f.Isolation == ReadCommitted, Offsets: f.Offsets})
 	}
-	read, start := p.log.Read, time.Now()
-	if f.readFrom() < p.HighWatermark() { // it is catching up, and would take a corrupt base offset for a gap
-		read = p.log.ReadChecked
-	}
-	slice, err := read(f.readFrom(), limit, f.MaxBytes, f.MinOne)
+	start := time.Now()
+	slice, err := p.log.Read(f.readFrom(), limit, f.MaxBytes, f.MinOne)
 	if took := time.Since(start); took >= readNoted {
 		p.ReadTook(f.Replica, took)
 	}

@@ -47,6 +47,8 @@ const (
 	// ReasonNoEpochs: a follower's records have no leader epochs, so it cannot
 	// compare those above its high watermark with the leader's.
 	ReasonNoEpochs Reason = "no-leader-epochs"
+	// ReasonUnreadableTail: a bad sector hid the log end from recovery, and the follower fetches those records again.
+	ReasonUnreadableTail Reason = "unreadable-tail"
 	// ReasonBelowLogStart: the leader no longer has the offset that the
 	// follower needs; the follower starts anew at the leader's log start.
 	ReasonBelowLogStart Reason = "below-log-start"

@@ -89,7 +89,7 @@ func readAgain(t *testing.T, c *cluster.Cluster, topic string) {
 	}
 }
 
-// A failed write, sync or read takes that directory away at once and for good,
+// A failed write or sync, or the failure of all reads, takes that directory away at once and for good,
 // however well the disk does afterwards: nothing is acknowledged that the disk
 // refused, others lead, the node and its other directory go on. A restart ends it.
 func TestDiskErrors(t *testing.T) {
@@ -105,7 +105,7 @@ func TestDiskErrors(t *testing.T) {
 		{"write once", true, eio(faultsys.Write, 1)},
 		{"sync once", true, eio(faultsys.Sync, 1)},
 		{"sync for ever", true, eio(faultsys.Sync, 0)},
-		{"read once", true, eio(faultsys.Read, 1)},
+		{"read for ever", true, eio(faultsys.Read, 0)},
 		{"write once as a follower", false, eio(faultsys.Write, 1)},
 		{"sync once as a follower", false, eio(faultsys.Sync, 1)},
 	} {

@@ -148,7 +148,7 @@ func (w *window) acquireFrom(from, reach model.Offset, isolation partition.Isola
 		r.maxBytes = min(r.maxBytes, committedBytesMax)
 	}
 	got, err := w.p.Fetch(partition.Fetch{Replica: model.NoBroker, Offset: from, CurrentEpoch: model.LeaderEpoch(w.epoch.Load()),
-		LastFetchedEpoch: model.NoLeaderEpoch, MaxBytes: r.maxBytes, MinOne: r.minOne, Isolation: isolation})
+		LastFetchedEpoch: model.NoLeaderEpoch, MaxBytes: r.maxBytes, MinOne: r.minOne, Isolation: isolation, Offsets: reach - from})
 	b := &w.batches
 	b.reset(from, reach, got.Aborted)
 	var remote []byte
