@@ -46,6 +46,11 @@ bench-raw: build ## Measure the raw protocol beside the ceiling
 	$(RUN) -systems tidemark,ceiling -scenarios produce-16k,produce-rf1,one-1,consume -rounds 2 -heat 60 -warmup 3 \
 		-json bin/bench-raw.json $(BENCH)
 
+bench-replay: build ## Measure verified reads from the page cache, with plaintext and TLS, beside Apache Kafka
+	$(RUN) -systems tidemark,kafka -scenarios replay-1k,replay-16k,replay-1m -rounds 2 -heat 60 -json bin/bench-replay.json $(BENCH)
+	$(RUN) -tls -systems tidemark,kafka -scenarios replay-1k,replay-16k,replay-1m -rounds 2 -heat 60 \
+		-json bin/bench-replay-tls.json $(BENCH)
+
 bench-tls: build ## Measure the cost of TLS
 	$(RUN) -tls -systems tidemark -scenarios connected,handshakes,produce-1m,consume -rounds 2 -heat 60 \
 		-json bin/bench-tls.json -publish tls $(BENCH)
