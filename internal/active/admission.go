@@ -20,6 +20,8 @@ const (
 	recentUsage = 5 * time.Second
 	// longSilence is when admission stops waiting for a node.
 	longSilence = 3 * time.Second
+	// startupWindow is how long after its activation a controller expects the other voters to register as brokers.
+	startupWindow = 30 * time.Second
 )
 
 // Submit hands a request of package controller, or a *placement.Query, to the active controller and
@@ -42,6 +44,8 @@ func (c *Controller) Submit(ctx context.Context, req any) (resp any, err error) 
 			repair.LogReadable = c.cfg.LogReadable()
 		}
 		return resp, err
+	case *controller.CreateTopics:
+		c.awaitBrokers(ctx, r)
 	case *controller.UnregisterController:
 		r.IsVoter, err = c.isVoter(ctx, r.Controller)
 	case *controller.IncrementalAlterConfigs:
@@ -84,6 +88,14 @@ func (c *Controller) alterConfigs(ctx context.Context, req any, in *placement.In
 		}
 	}
 	return resp, nil
+}
+
+// awaitBrokers gives the nodes of a starting cluster time to register, so that a new topic has its replicas from the first record.
+func (c *Controller) awaitBrokers(ctx context.Context, r *controller.CreateTopics) {
+	c.pollUntil(ctx, func() bool {
+		since := c.activeSince.Load()
+		return since == nil || c.now().Sub(*since) >= startupWindow || !c.cfg.Core.AwaitsBrokers(c.cfg.Quorum.Image(), r)
+	})
 }
 
 // isVoter queries the quorum if the metadata lists no voters, as at kraft.version 0.

@@ -187,6 +187,8 @@ func (c *Config) topics(v values) {
 	}
 	if _, given := v.set["default.replication.factor"]; given {
 		c.Topics.Replicas = c.Cluster.ReplicationFactor
+	} else {
+		c.Cluster.AdaptReplication = true
 	}
 }
 

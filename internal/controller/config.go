@@ -37,6 +37,7 @@ type Settings struct {
 
 	NumPartitions     int32 // num.partitions
 	ReplicationFactor int16 // default.replication.factor
+	AdaptReplication  bool  // that setting is unset, so a smaller cluster creates short topics (shorttopics.go)
 	DeleteTopics      bool  // delete.topic.enable
 
 	AutoRebalance     bool          // auto.leader.rebalance.enable

@@ -237,11 +237,23 @@ func (c *Core) alterResource(t *step, r metadata.Resource,
 	}
 	c.noteMirrorCompaction(t, r, now)
 	if r == placement.Resource {
+		if now[minISRConfig] == "1" && old[minISRConfig] != "1" {
+			c.spendMinISR(t)
+		}
 		c.intentChanged(t, old, now)
 	}
 	c.endMinISRChange(t, minISRs)
 	c.applyRacks(t, racks)
 	return Result{}
+}
+
+// setConfig changes one config on the controller's own initiative, under the rules of a request. A nil value deletes it.
+func (c *Core) setConfig(t *step, r metadata.Resource, name string, value *string) Result {
+	change := &ConfigChange{Resource: r, Ops: []ConfigOp{{Name: name, Op: ConfigSet, Value: value}}}
+	if value == nil {
+		change.Ops[0].Op = ConfigDelete
+	}
+	return c.alterResource(t, r, func(old map[string]string) (map[string]string, Result) { return applyOps(c, t.img, change, old) })
 }
 
 func has(m map[string]string, name string) bool {
@@ -330,9 +342,4 @@ func (c *Core) topicConfigs(img *metadata.Image, entries []ConfigEntry) ([]Confi
 		out = append(out, ConfigEntry{Name: name, Value: &v})
 	}
 	return out, Result{}
-}
-
-// minISRDefault is what a new cluster with ELR writes as its cluster-wide value.
-func (cfg Config) minISRDefault() string {
-	return configdef.View{Static: cfg.Static}.Resolve("", configdef.MinInsyncReplicas.Key).Text
 }

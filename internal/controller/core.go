@@ -62,6 +62,8 @@ type Core struct {
 	nextWave  time.Time // Tick holds no planned elections before it
 	restarts  restartLocks
 
+	shortTopicsDue bool // a short topic may be able to gain replicas
+
 	lackingRacks   map[model.TopicIDPartition]time.Time // since when; tracked only with a relaxation delay
 	nextRackReview time.Time
 
@@ -105,19 +107,18 @@ func (c *Core) Activate(img *metadata.Image, epoch model.LeaderEpoch, env Env) [
 	c.nextNoOp = env.Now.Add(c.cfg.NoOpInterval)
 	c.nextTokens = env.Now.Add(c.cfg.TokenSweep)
 	c.nextRackReview = env.Now.Add(rackReviewInterval)
-	if rackChangeUnfinished(img) {
-		t := c.begin(env)
-		c.finishRackChange(t)
-		return c.addOwnToOverlay(t)
-	}
-	if len(img.Features) > 0 {
-		t := c.begin(env)
-		t.markCapabilities() // the previous controller may have run Apache Kafka or an older release
-		return c.addOwnToOverlay(t)
-	}
+	c.scheduleShortTopics()
 	t := c.begin(env)
-	t.emit(BootstrapRecords(c.cfg.Features, c.cfg.minISRDefault())...)
-	t.emit(c.cfg.Bootstrap...)
+	switch {
+	case rackChangeUnfinished(img):
+		c.finishRackChange(t)
+	case len(img.Features) > 0:
+		t.markCapabilities() // the previous controller may have run Apache Kafka or an older release
+	default:
+		t.emit(BootstrapRecords(c.cfg.Features, c.cfg.firstMinISR())...)
+		t.emit(c.cfg.Bootstrap...)
+	}
+	c.raiseMinISR(t)
 	return c.addOwnToOverlay(t)
 }
 
@@ -158,6 +159,7 @@ func (c *Core) Abandon(committed *metadata.Image) {
 	c.outranked = len(demoted(committed)) > 0
 	c.restarts.watch(committed.Configs.Get(placement.Resource), c.now)
 	c.findUnfinished(committed)
+	c.scheduleShortTopics()
 }
 
 // DrainEvidence returns the evidence of Activate, Tick and ProcessGone since the last
@@ -343,6 +345,9 @@ func (c *Core) addToOverlay(t *step) []metadata.Record {
 	c.view = c.delta.Pending()
 	c.pending = append(c.pending, t.records...)
 	c.end = t.offset()
+	if !c.shortTopicsDue && slices.ContainsFunc(t.records, mayUnblockShortTopics) {
+		c.scheduleShortTopics()
+	}
 	if t.rebalanceNext {
 		c.nextRebalance = t.env.Now
 	}

@@ -22,7 +22,7 @@ func (c *Core) beginEnablingELR(t *step) (former []formerMinISR) {
 	}
 	t.markMinISRChange(former)
 	if !has(t.img.ClusterConfigs(), minISRConfig) {
-		t.emit(configRecord(placement.Resource, minISRConfig, new(c.cfg.minISRDefault())))
+		t.emit(configRecord(placement.Resource, minISRConfig, new(c.cfg.fileMinISR().Text)))
 	}
 	for _, r := range slices.SortedFunc(t.img.Configs.Keys(), metadata.Resource.Compare) {
 		if r.Type == metadata.BrokerResource && r.Name != "" && has(t.img.Configs.Get(r), minISRConfig) {

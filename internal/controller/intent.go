@@ -129,6 +129,7 @@ func (c *Core) intentChanged(t *step, old, now map[string]string) {
 			t.notePlacement(IntentChanged, "set "+name+"="+after.Configs[name])
 		}
 	}
+	t.endShortTopics(before, after)
 	t.refresh()
 	// A copy to a broker in maintenance would replace a replica that its admission relied on.
 	cluster := c.placementCluster(t.img)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tidemark/internal/metadata"
@@ -64,8 +65,14 @@ func (c *Core) createMirrorTopic(t *step, m mirror.Mirror, r *mirror.TopicReques
 		return fail(InvalidPartitions, "Topic %.249s needs the source's number of partitions.", r.Name)
 	}
 	nt := NewTopic{Name: r.Name, Partitions: r.Partitions, ReplicationFactor: cmp.Or(r.ReplicationFactor, m.ReplicationFactor, -1)}
+	if nt.wanted = r.SourceReplicas; nt.wanted > 0 && !m.SourceReplication && !c.cfg.AdaptReplication {
+		nt.wanted = max(nt.wanted, c.cfg.ReplicationFactor) // an operator has chosen that default
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.Configs)) {
 		nt.Configs = append(nt.Configs, ConfigEntry{Name: name, Value: new(r.Configs[name])})
+	}
+	if n := min(r.SourceMinISR, c.initialReplicas(t.img, &nt)); n > c.minISR(t.img, "") && !has(r.Configs, minISRConfig) {
+		nt.Configs = append(nt.Configs, ConfigEntry{Name: minISRConfig, Value: new(strconv.Itoa(n))})
 	}
 	var created CreatedTopic
 	before := len(t.records)

@@ -115,7 +115,8 @@ type CreateTopics struct {
 // NewTopic describes one topic. Partitions and ReplicationFactor are -1 for the
 // default or when Assignments is given.
 type NewTopic struct {
-	id model.TopicID // of a recovered topic
+	id     model.TopicID // of a recovered topic
+	wanted int16         // replaces ReplicationFactor, as far as the brokers allow
 
 	Name              string
 	Partitions        int32

@@ -45,6 +45,8 @@ func (c *Core) Tick(env Env) []metadata.Record {
 		c.reviewRacks(t)
 	case c.restarts.dueBy(env.Now):
 		c.reviewRestartLocks(t)
+	case c.shortTopicsDue:
+		c.reviewShortTopics(t)
 	case c.tokensDue(env.Now):
 		c.sweepTokens(t)
 	case c.cfg.NoOpInterval > 0 && !env.Now.Before(c.nextNoOp):
@@ -59,7 +61,7 @@ func (c *Core) NextTick() time.Time {
 	if !c.active {
 		return time.Time{}
 	}
-	if len(c.unfinished) > 0 || rackChangeUnfinished(c.view) {
+	if len(c.unfinished) > 0 || rackChangeUnfinished(c.view) || c.shortTopicsDue {
 		return c.now
 	}
 	next := c.nextUnclean

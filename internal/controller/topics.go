@@ -100,6 +100,9 @@ func (c *Core) createTopic(t *step, nt *NewTopic, names *newNames, a Allowance, 
 		})
 	}
 	t.storeRacks(out.ID, racks)
+	if wanted, given := c.wantedReplicas(nt), len(parts[0].Replicas); given < wanted {
+		t.storeShortTopic(out.ID, metadata.ShortTopic{Wanted: wanted, Given: given})
+	}
 	for i, p := range parts {
 		p.TopicID, p.PartitionID = out.ID, int32(i)
 		t.emit(p)
@@ -118,12 +121,9 @@ func (c *Core) initialPartitions(t *step, nt *NewTopic) ([]*metadata.PartitionRe
 	if len(nt.Assignments) > 0 {
 		return c.manualPartitions(t, nt)
 	}
-	n, rf := nt.Partitions, nt.ReplicationFactor
+	n, rf := nt.Partitions, c.initialReplicas(t.img, nt)
 	if n == -1 {
 		n = c.cfg.NumPartitions
-	}
-	if rf == -1 {
-		rf = c.cfg.ReplicationFactor
 	}
 	switch {
 	case n <= 0:
@@ -134,7 +134,7 @@ func (c *Core) initialPartitions(t *step, nt *NewTopic) ([]*metadata.PartitionRe
 	case n > maxRecords:
 		return nil, tooManyRecords(c.recordsOf(nt))
 	}
-	return c.placed(t, int(n), int(rf))
+	return c.placed(t, int(n), rf)
 }
 
 func (c *Core) placed(t *step, n, rf int, existing ...*metadata.Partition) ([]*metadata.PartitionRecord, Result) {
@@ -260,6 +260,7 @@ func (c *Core) decideDeleteTopics(t *step, r *DeleteTopics) *DeleteTopicsRespons
 			if out.Result = take(r.Allowance, len(topic.Partitions)); !out.Failed() {
 				t.emit(&metadata.RemoveTopicRecord{TopicID: topic.ID})
 				t.forgetRacks(topic.ID)
+				t.storeShortTopic(topic.ID, metadata.ShortTopic{})
 				t.setPurgeState(topic.ID, metadata.PurgeState{})
 			}
 		}

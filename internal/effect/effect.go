@@ -3,6 +3,7 @@ package effect
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"tidemark/internal/configdef"
@@ -68,6 +69,9 @@ func Unapplied(img *metadata.Image, name, value string) (Gap, bool) {
 	case rule.FirstStart && isStored:
 		gap = Gap{InEffect: stored, Why: "the cluster-wide config overrides it", Apply: setOnCluster(name, value),
 			Risk: isLower(stored, value)}
+		if stored == "1" && gap.Risk && !slices.Contains(img.SpentMinISRs(), value) {
+			gap.Why += " until a controller with this setting becomes active"
+		}
 	case rule.Reader == configdef.NoNode:
 		gap = Gap{InEffect: cmp.Or(stored, "unset"), Why: "it exists only as a dynamic config", Apply: setOnCluster(name, value),
 			Risk: !isStored}

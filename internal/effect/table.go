@@ -14,6 +14,7 @@ type Rule struct {
 	// Decides names what only the controllers' value decides, for a setting that Both read.
 	Decides string
 	// FirstStart means that the first active controller stores its value as a cluster config, which overrides all files.
+	// A later one only raises a stored 1, once for each value.
 	FirstStart bool
 	// Topic is the system topic at whose creation the setting is read, and Property is what it becomes: a topic
 	// config, partitions or replicas.

@@ -41,6 +41,7 @@ const (
 	CodeNoLeader               Code = "NO_LEADER"
 	CodeMinISRUnreachable      Code = "MIN_ISR_UNREACHABLE"
 	CodeMinISRNoMargin         Code = "MIN_ISR_NO_MARGIN"
+	CodeMinISROne              Code = "MIN_ISR_ONE"
 	CodeControllerSlow         Code = "CONTROLLER_SLOW"
 	CodeFilesWait              Code = "FILES_WAIT"
 	CodeConnectionsFull        Code = "CONNECTIONS_FULL"

@@ -48,6 +48,8 @@ var codeTable = []codeRow{
 	{code: CodeMinISRUnreachable,
 		meaning: "`min.insync.replicas` exceeds the replication factor"},
 	{code: CodeMinISRNoMargin, meaning: "`min.insync.replicas` equals a replication factor above 1, so restarts block `acks=all` writes"},
+	{code: CodeMinISROne, traits: neverRootCause,
+		meaning: "topics with three or more replicas inherit a `min.insync.replicas` of 1 that no node's file sets"},
 	{code: CodeControllerSlow, meaning: "the active controller has high commit or queue latency"},
 	{code: CodeFilesWait, meaning: "file operations are blocked by a lack of disk space, inodes, quota or file descriptors"},
 	{code: CodeConnectionsFull, harm: HarmErrors, traits: failsDials | closesConnections | followsBusyClient,

@@ -10,7 +10,7 @@ var conditions = []func(*inquiry){
 	checkDiskSpace, checkInternalReplication, checkRackSpread, checkHotPartitions, checkEmptyBrokers,
 	checkStrays, checkThrottleConfigs, checkMinISR, checkLeaderBalance, checkHTTPExposure,
 	checkQuorumRacks, checkRackNames, checkCrossRackReads, checkControllerEndpoints, checkSettingEffects, checkDefaultReplication,
-	checkBusyFetchers, checkBusyPools, checkReadOnlyConfigs,
+	checkSingleCopyAcks, checkBusyFetchers, checkBusyPools, checkReadOnlyConfigs,
 }
 
 // checkConditions gives each rule an inquiry without findings, symptoms or errors, so that it cannot depend on another rule's.

@@ -47,7 +47,9 @@ func checkMinISR(q *inquiry) {
 		if set > 1 && set == len(p.Replicas) && !p.UnderMinISR && (len(equal) == 0 || equal[len(equal)-1] != p.TP.Topic) {
 			equal = append(equal, p.TP.Topic)
 		}
-		if seen[p.TP.Topic] || set <= len(p.Replicas) {
+		// A small cluster's topics inherit a minimum that applies once it has grown.
+		smallCluster := len(p.Replicas) >= len(q.Image.Brokers) && q.Image.TopicConfig(p.TP.Topic)["min.insync.replicas"] == ""
+		if seen[p.TP.Topic] || set <= len(p.Replicas) || smallCluster {
 			continue
 		}
 		seen[p.TP.Topic] = true

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/report"
@@ -55,7 +56,7 @@ func (q *inquiry) ineffectiveSetting(n *report.Node, name string, nodes []*repor
 	}
 	return draft{Sentence: fmt.Sprintf("The value of %s in the configuration of node %d is not in effect: %s", name, n.ID, gap.Why),
 		Evidence: map[string]any{"values": fmt.Sprintf("%s configured; %s in effect", value, gap.InEffect)},
-		Advice:   "A restart does not apply it. Remove it from the configuration, or run:",
+		Advice:   "Remove it from the configuration, or run:",
 		Command:  "tidemark " + gap.Apply + " " + q.bootstrap()}, true
 }
 
@@ -89,7 +90,7 @@ func misplacedSetting(n *report.Node, name string, readers configdef.Reader, nod
 func checkDefaultReplication(q *inquiry) {
 	var factors []int
 	for _, id := range q.activeBrokers() {
-		if factor, err := strconv.Atoi(q.config(id, defaultFactor)); err == nil {
+		if factor, err := strconv.Atoi(strings.TrimPrefix(q.config(id, defaultFactor), report.AtMost)); err == nil {
 			factors = append(factors, factor)
 		}
 	}
@@ -100,7 +101,8 @@ func checkDefaultReplication(q *inquiry) {
 	var topics []string
 	for i := range q.partitions {
 		p := &q.partitions[i]
-		if len(p.Replicas) < want && !model.HoldsClusterState(p.TP.Topic) {
+		if len(p.Replicas) < want && !model.HoldsClusterState(p.TP.Topic) &&
+			q.Image.ShortTopic(q.Image.Topics.ByName.Get(p.TP.Topic).ID).Wanted == 0 { // the controller adds the replicas of those
 			topics = append(topics, p.TP.Topic)
 		}
 	}
@@ -114,4 +116,30 @@ func checkDefaultReplication(q *inquiry) {
 		Evidence: map[string]any{"topics": len(topics)},
 		Advice:   "Unless that is intended, raise the replication factor of each:",
 		Command:  fmt.Sprintf("tidemark topics alter %s %s --replication-factor %d", q.bootstrap(), legible.ShellWord(topics[0]), want)})
+}
+
+// checkSingleCopyAcks reports a default min.insync.replicas of 1 that no node's file has chosen, as clusters have that
+// an earlier release or Apache Kafka created. With fewer than three replicas, 2 would leave no margin.
+func checkSingleCopyAcks(q *inquiry) {
+	const name = "min.insync.replicas"
+	chosenOrUnknown := func(n *report.Node) bool { return n.Settings == nil || n.Settings.Values[name] != "" }
+	if !q.wholeCluster() || len(q.reports()) == 0 || slices.ContainsFunc(q.reports(), chosenOrUnknown) {
+		return
+	}
+	var topics []string
+	for i := range q.partitions {
+		p := &q.partitions[i]
+		if len(p.Replicas) >= 3 && q.MinISR(p.TP.Topic) == 1 && q.Image.TopicConfig(p.TP.Topic)[name] == "" {
+			topics = append(topics, p.TP.Topic)
+		}
+	}
+	if topics = slices.Compact(topics); len(topics) == 0 {
+		return
+	}
+	q.addRisk(draft{Code: CodeMinISROne, Culprit: named(OfSetting, name), Never: true,
+		Sentence: fmt.Sprintf("%s the cluster's min.insync.replicas=1, so a single replica can acknowledge acks=all writes: %s",
+			count(len(topics), "topic inherits", "topics inherit"), wordList(topics)),
+		Evidence: map[string]any{"topics": len(topics)},
+		Advice:   "Raise it while all replicas are in sync. A topic with two replicas then needs both for acks=all writes:",
+		Command:  fmt.Sprintf("tidemark config set %s --cluster %s=2", q.bootstrap(), name)})
 }

@@ -22,6 +22,9 @@ func TestSettingsThatAreNotInEffect(t *testing.T) {
 			for _, n := range e.Nodes {
 				n.Settings = &report.Settings{Broker: true, Values: pairs(brokers)}
 			}
+			if !strings.Contains(brokers+controller+cluster, "min.insync.replicas") {
+				e.set("t", "min.insync.replicas", "2")
+			}
 			e.Nodes[9] = &report.Node{ID: 9, At: start}
 			if controller != "unknown" {
 				e.Nodes[9].Settings = &report.Settings{Controller: true, Values: pairs(controller)}
@@ -46,6 +49,15 @@ func TestSettingsThatAreNotInEffect(t *testing.T) {
 		{"on the controller without ELR", set("", two, ""), of("min.insync.replicas"), "the brokers' configuration"},
 		{"only dynamic", set("min.insync.racks=2", "", ""), of("min.insync.racks"), "config set --cluster min.insync.racks=2"},
 		{"after the topic's creation", set(offsetsFactor+"=3", "", ""), of(offsetsFactor), "__consumer_offsets --replication-factor 3"},
+		{"an existing cluster's minimum", set("", "", "min.insync.replicas=1"), "MIN_ISR_ONE setting min.insync.replicas note",
+			"--cluster " + two},
+		{"a chosen minimum", set("min.insync.replicas=1", "", "min.insync.replicas=1"), "", ""},
+		{"an unset replication factor", func(e *Evidence) {
+			for _, n := range e.Nodes {
+				n.Configs = map[string]string{defaultFactor: report.AtMost + "3"}
+			}
+			e.addTopic("alone", []model.BrokerID{1})
+		}, "REPLICAS_BELOW_DEFAULT topic alone note", "alone --replication-factor 3"},
 		{"a topic with fewer replicas", func(e *Evidence) {
 			for _, n := range e.Nodes {
 				n.Configs = map[string]string{defaultFactor: "3"}

@@ -89,6 +89,9 @@ var stateConfigs = []StateConfig{
 	{Resource: onTopic, Name: mirror.FenceConfig, Journaled: true, Hint: mirrorHint},
 	{Resource: onTopic, Name: mirror.PartitionConfigPrefix, Hint: mirrorHint}, // a failover would fill the journal
 
+	{Resource: onBrokers, Name: metadata.ShortTopicPrefix, Legacy: Ignore,
+		Hint: "To choose a replication factor, run tidemark topics alter --replication-factor."},
+	{Resource: onBrokers, Name: metadata.SpentMinISRKey, Legacy: Ignore},
 	{Resource: onBrokers, Name: metadata.StoreIDConfig, Journaled: true, Legacy: Ignore},
 	{Resource: onBrokers, Name: metadata.PurgeStatePrefix, Legacy: Ignore, ReconfiguresLogs: true},
 	{Resource: onTopic, Name: metadata.TierDisablingConfig, ClientWrites: true, Journaled: true, Legacy: Ignore},

@@ -82,6 +82,10 @@ type TopicRequest struct {
 	Partitions        int32             `json:"partitions,omitempty"`
 	ReplicationFactor int16             `json:"replicationFactor,omitempty"`
 	Configs           map[string]string `json:"configs,omitempty"`
+	// A new topic gets the source's replication factor instead of ReplicationFactor, and at least its min.insync.replicas,
+	// as far as the brokers allow. Controllers before 0.8 ignore both.
+	SourceReplicas int16 `json:"sourceReplicas,omitempty"`
+	SourceMinISR   int   `json:"sourceMinIsr,omitempty"`
 
 	// Failback: the source's Topic.PromotionEpoch, and its Takeover.Fork by partition.
 	PromotionEpoch model.LeaderEpoch      `json:"promotionEpoch,omitempty"`

@@ -60,9 +60,9 @@ type Settings struct {
 	Groups        []string `json:"groups,omitempty"`
 	ExcludeGroups []string `json:"excludeGroups,omitempty"`
 	ACLs          bool     `json:"acls,omitempty"`
-	// ReplicationFactor of new mirror topics; 0 for the default.
+	// ReplicationFactor of new mirror topics; 0 for the source's, or a higher default.replication.factor that is set.
 	ReplicationFactor int16 `json:"replicationFactor,omitempty"`
-	// SourceReplication gives a new mirror topic the source's replication factor instead, at most the number of brokers.
+	// SourceReplication gives a new mirror topic the source's replication factor even if the default is higher.
 	SourceReplication bool `json:"sourceReplication,omitempty"`
 	// Configs are set on every mirror topic, and take precedence over the source's.
 	Configs map[string]string `json:"configs,omitempty"`

@@ -2,11 +2,13 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"tidemark/internal/api/cluster"
 	"tidemark/internal/config"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/peer"
 )
 
@@ -30,4 +32,13 @@ func (a autoCreation) CreateTopics(ctx context.Context, topics []peer.NewTopic, 
 		}
 	}
 	return a.to.CreateTopics(ctx, topics, limit)
+}
+
+// derivedSettings returns the replication factors of new topics that differ from their settings' plain values.
+func derivedSettings(c *config.Config) map[string]string {
+	derived := map[string]string{"transaction.state.log.replication.factor": fmt.Sprint(c.Transactions.Replicas)}
+	if c.Cluster.AdaptReplication {
+		derived["default.replication.factor"] = fmt.Sprint(report.AtMost, c.Cluster.ReplicationFactor)
+	}
+	return derived
 }

@@ -178,7 +178,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 		Budget: n.o.budget, RequestLog: n.o.requestLog, Denials: n.o.denials, ExposedHTTP: httpExposure(c),
 		Rack:          c.Rack,
 		Chosen:        &report.Settings{Broker: c.Broker, Controller: c.Controller, Values: c.Chosen()},
-		Derived:       map[string]string{"transaction.state.log.replication.factor": fmt.Sprint(c.Transactions.Replicas)},
+		Derived:       derivedSettings(c),
 		Dial:          n.o.dial.toBroker(fmt.Sprintf("broker-%d-state", c.NodeID), 0),
 		ToControllers: n.o.dial.toController(fmt.Sprintf("node-%d-state", c.NodeID), 0), Certificates: n.certs.list,
 		TLSReloadErrors: n.certs.reloadErrors, ScramUsers: ownScramUsers(c), Settings: shareable(c), Plain: config.Plain})

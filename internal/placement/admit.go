@@ -80,7 +80,8 @@ func (c *Cluster) admitTopics(added *Intent) error {
 		if t == nil {
 			return fmt.Errorf("topic %q does not exist", id)
 		}
-		if factor, ok := added.Factors[id]; ok {
+		factor, ok := added.Factors[id]
+		if ok && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) != factor }) {
 			if o := checkFactor(factor, c.MinISR(t.Name)); o != nil {
 				return fmt.Errorf("cannot change the replication factor of topic %s: %s", t.Name, o.Message)
 			}

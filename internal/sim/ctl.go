@@ -59,8 +59,9 @@ func (c *ctl) coreConfig() controller.Config {
 	cfg.RebalanceInterval = dur(c.w.cfg.Rebalance)
 	cfg.NoOpInterval = dur(5 * second)
 	cfg.FencePart = 2 // so that something happens between the parts
+	cfg.Static = map[string]string{minISRConfig: "1"}
 	if c.w.cfg.InheritsMinISR {
-		cfg.Static = map[string]string{minISRConfig: strconv.Itoa(c.w.cfg.MinISR)}
+		cfg.Static[minISRConfig] = strconv.Itoa(c.w.cfg.MinISR)
 	}
 	if c.w.cfg.ELR {
 		cfg.Features[metadata.ELRVersionFeature] = 1

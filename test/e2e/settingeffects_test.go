@@ -16,14 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The production checklist's values are in the brokers' files, but not in the dedicated controller's.
+// The operator's values are in the brokers' files, but not in the dedicated controller's.
 func TestSettingsTakeEffectOrSaySo(t *testing.T) {
 	level.Integration(t)
 	roles := []string{"controller", "broker", "broker", "broker"}
 	c := cluster.New(t, cluster.Options{Nodes: 4, Static: true, Roles: func(id int) string { return roles[id-1] },
 		Start: func(*cluster.Node) bool { return false }})
 	controller, broker := c.Node(1), c.Node(2)
-	checklist := []string{"default.replication.factor=3", "num.partitions=5", "min.insync.replicas=2", "delete.topic.enable=false"}
+	settings := []string{"default.replication.factor=2", "num.partitions=5", "min.insync.replicas=2", "delete.topic.enable=false"}
 	for _, n := range c.Nodes {
 		file, err := os.ReadFile(n.Properties)
 		if err != nil {
@@ -31,7 +31,9 @@ func TestSettingsTakeEffectOrSaySo(t *testing.T) {
 		}
 		text := regexp.MustCompile(`(?m)^(default.replication.factor|min.insync.replicas)=.*\n`).ReplaceAllString(string(file), "")
 		if n != controller {
-			text += strings.Join(checklist, "\n") + "\nmin.insync.racks=2\nlog.retention.hours=720\n"
+			text += strings.Join(settings, "\n") + "\nmin.insync.racks=2\nlog.retention.hours=720\n"
+		} else {
+			text += "default.replication.factor=1\nmin.insync.replicas=1\n"
 		}
 		n.Rewrite(text)
 		n.Start()
@@ -54,7 +56,7 @@ func TestSettingsTakeEffectOrSaySo(t *testing.T) {
 		partitions = topics["auto"].Partitions
 		return len(partitions) > 0
 	})
-	if len(partitions) != 5 || partitions.NumReplicas() != 3 {
+	if len(partitions) != 5 || partitions.NumReplicas() != 2 {
 		t.Fatalf("the topic has %d partition(s) with %d replica(s)", len(partitions), partitions.NumReplicas())
 	}
 
@@ -87,12 +89,31 @@ func TestSettingsTakeEffectOrSaySo(t *testing.T) {
 	applyAdvice(t, broker, awaitRisk(t, broker, explain.CodeFewerReplicas, "topic orders", "1 topic has"))
 
 	// With the values in every file, only those remain that a restart cannot apply.
-	reconfigure(t, controller, checklist...)
-	logs(controller, minISR)
-	for _, name := range []string{"min.insync.replicas", "min.insync.racks"} {
-		applyAdvice(t, broker, awaitRisk(t, broker, explain.CodeSettingIneffective, "setting "+name, "is not in effect"))
-	}
+	reconfigure(t, controller, settings...)
+	applyAdvice(t, broker, awaitRisk(t, broker, explain.CodeSettingIneffective, "setting min.insync.racks", "is not in effect"))
 	awaitDiagnosis(t, c.Nodes[1:2], "every setting in effect", func(a explain.Answer) bool {
 		return !slices.ContainsFunc(a.Findings, func(f explain.Finding) bool { return f.Code == explain.CodeSettingIneffective })
 	})
+}
+
+// A cluster that has stored a 1, as earlier releases did, keeps it until the operator follows the advice.
+func TestExistingClusterRaisesMinISR(t *testing.T) {
+	level.Integration(t)
+	c := cluster.New(t, cluster.Options{Nodes: 3, Start: func(*cluster.Node) bool { return false }})
+	for _, n := range c.Nodes {
+		file, err := os.ReadFile(n.Properties)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.Rewrite(strings.Replace(string(file), "min.insync.replicas=2\n", "", 1))
+		n.Start()
+	}
+	for _, n := range c.Nodes {
+		n.WaitReady()
+	}
+	broker := c.Node(1)
+	cluster.Run(t, "", "config", "set", "--cluster", "min.insync.replicas=1", "--yes", "--bootstrap-server", broker.Addr())
+	cluster.CreateTopic(t, c.Bootstrap(), "orders", 1, 3, nil)
+	applyAdvice(t, broker, awaitRisk(t, broker, explain.CodeMinISROne, "setting min.insync.replicas", "orders"))
+	prints(t, broker.Addr(), "partitions -o json", `"minIsr": 2`)
 }

@@ -27,7 +27,7 @@ type plan struct {
 type durability int
 
 const (
-	defaults   durability = iota // the ISR may shrink to one replica, so no copy may be destroyed
+	singleCopy durability = iota // the ISR may shrink to one replica, so no copy may be destroyed
 	replicated                   // one copy may be destroyed
 	flushed                      // all nodes may also lose power together
 )
@@ -55,7 +55,7 @@ func shuffled[T any](r *rand.Rand, all []T) []T {
 
 func drawPlan(seed uint64) plan {
 	r := newRandom(seed)
-	p := plan{old: seed%2 == 0, calm: seed%5 == 0, durability: pick(r, flushed, replicated, replicated, defaults), random: r,
+	p := plan{old: seed%2 == 0, calm: seed%5 == 0, durability: pick(r, flushed, replicated, replicated, singleCopy), random: r,
 		diskDelay: pick(r, 0, 50*time.Microsecond, 500*time.Microsecond)}
 	p.Nodes = pick(r, 3, 3, 4, 5, 6, 6)
 	p.Dedicated, p.StaticQuorum = p.Nodes == 6 && r.IntN(4) > 0, r.IntN(4) == 0
@@ -64,6 +64,9 @@ func drawPlan(seed uint64) plan {
 	p.application = &chaos.Applications[r.IntN(len(chaos.Applications))]
 	p.Racks, p.ExtraLogDirs = pick(r, 0, 2, 3), pick(r, 0, 0, 1, 2)
 	p.Settings = []string{"initial.broker.registration.timeout.ms=600000"} // a round can outlast the default, after which a broker exits
+	if p.durability == singleCopy {
+		p.Settings = append(p.Settings, "min.insync.replicas=1")
+	}
 	if seed%4 >= 2 {
 		p = plan{Layout: p.Layout, fragile: true, diskDelay: p.diskDelay, random: r}
 		p.Nodes = pick(r, 3, 5, 6, 7, 7)
@@ -153,7 +156,7 @@ func (p plan) allows(a action) bool {
 	case a.needs != nil && !a.needs(p):
 		return false
 	case a.class == loss:
-		return p.fragile || !p.calm && p.durability != defaults
+		return p.fragile || !p.calm && p.durability != singleCopy
 	}
 	return a.class != fault || !p.calm
 }

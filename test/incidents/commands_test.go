@@ -28,6 +28,7 @@ var commandTests = map[string][]string{
 	"InternalUnreplicated":  {"e2e.TestExplainReportsRisks"},
 	"LeaderDisk":            {"isolate-slow-leader"},
 	"LeadersUneven":         {"elect-preferred", "rebalance-leaders"},
+	"MinISROne":             {"e2e.TestExistingClusterRaisesMinISR"},
 	"MinISRUnreachable":     {"lower-min-isr"},
 	"MinRacksUnenforced":    {"lower-min-racks"},
 	"MirrorPaused":          {"resume-mirror"},

@@ -191,11 +191,22 @@ func TestFormerlyCompactedTopicDoesNotDiffer(t *testing.T) {
 	east.wantText(east.mirrors("verify", "dr"), "identical, apart from compaction")
 }
 
+func TestPromotedTopicHasTheReplicationOfTheSource(t *testing.T) {
+	level.Integration(t)
+	east, west := start(t, 2, "default.replication.factor=2"), start(t, 2, "default.replication.factor=1", "min.insync.replicas=1")
+	east.create("orders", 1, "min.insync.replicas=2")
+	west.follow("dr", east, ".*")
+	west.mirrors("promote", "dr", "--yes")
+	west.wantText(west.output("topics", "list", "-o", "json"), `"replicationFactor": 2`)
+	west.wantText(west.output("partitions", "-o", "json"), `"minIsr": 2`)
+}
+
 func TestReplicationFactorOfTheSource(t *testing.T) {
 	level.Long(t)
 	east, west := start(t, 2, "default.replication.factor=2"), start(t, 2, "default.replication.factor=1")
 	east.create("first", 1)
-	out := west.repeat("create", "dr", "--source", east.addr, "--topics", ".*", "--sync-interval", "200ms", "--wait", "-o", "json")
+	out := west.repeat("create", "dr", "--source", east.addr, "--topics", ".*", "--sync-interval", "200ms", "--wait", "-o", "json",
+		"--replication-factor", "1")
 	west.wantText(out, "first (1 instead of 2)")
 	west.mirrors("alter", "dr", "--replication-factor", "source")
 	east.create("second", 1)

@@ -22,7 +22,7 @@ func TestTopicDefaultsMatchKafka(t *testing.T) {
 		Roles: func(id int) string { return map[bool]string{true: "controller", false: "broker"}[id == 1] },
 		PerNode: func(n *cluster.Node) []string {
 			if n.ID == 1 {
-				return []string{"default.replication.factor=1"} // the default, which package cluster overrides
+				return []string{"default.replication.factor=1"} // Kafka's default
 			}
 			return []string{"default.replication.factor=3", "num.partitions=5"}
 		}}

@@ -69,6 +69,7 @@ func (t *topicsCall) describeTopic(s ops.TopicState, configs []ops.ConfigEntry, 
 func replicationFactor(p ops.PartitionState) int { return len(p.Replicas) - len(p.Adding) }
 
 func matchesFilter(filter string, p ops.PartitionState, minISR int) bool {
+	minISR = model.EffectiveMinISR(minISR, len(p.Replicas))
 	switch filter {
 	case "under-replicated-partitions":
 		return len(p.ISR) < replicationFactor(p)

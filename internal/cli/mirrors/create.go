@@ -61,7 +61,7 @@ func (f *settingFlags) add(c *cobra.Command) {
 	f.set.StringArrayVar(&s.ExcludeGroups, "exclude-groups", nil, "except those that match this `REGEX`; repeatable")
 	f.set.BoolVar(&s.ACLs, "acls", false, "copy the ACLs of those topics and groups, and of transactional IDs")
 	f.set.StringVar(&f.replicas, "replication-factor", "",
-		"replicas of new mirror topics: a number `N`, or source for the source topic's (default: the cluster's)")
+		"replicas of new mirror topics: a number `N`, or source (default: the source's, or a higher default.replication.factor)")
 	f.set.Var(&f.keepFor, "keep-deleted", "keep deleted segments this long, for tidemark lost-found export-deleted (default: off)")
 	f.set.StringVar(&f.keepBytes, "keep-deleted-bytes", "", "`SIZE` of the deleted segments that each replica keeps (default 10GiB)")
 	f.addRetention(c)
@@ -193,15 +193,16 @@ allows them to read the topics and to describe their configs and the groups.
 The mirror follows new topics and partitions, configs and group offsets. Its
 topics are read-only until you promote them or fail over.
 
-For disaster recovery, use --replication-factor source, so that the copy has as
-many replicas, and --keep-deleted, so that it survives a mistaken deletion.`
+New topics get the source's replication factor and min.insync.replicas, as far
+as the brokers allow. For disaster recovery, use --keep-deleted, so that the
+copy survives a mistaken deletion.`
 
 func newCreate(env command.Env) *cobra.Command {
 	t, f := &target{env: env}, &settingFlags{}
 	c := t.command(&cobra.Command{Use: "create NAME --source HOST:PORT --topics REGEX",
 		Short: "Start mirroring topics from another cluster",
 		Long:  createHelp, Example: `  tidemark mirrors create dr --source east:9092 --topics 'orders.*' \
-    --replication-factor source --keep-deleted 1h --wait`},
+    --keep-deleted 1h --wait`},
 		func(ctx context.Context) error {
 			s, err := f.apply(mirror.Settings{Groups: []string{".*"}})
 			if err != nil {
@@ -301,12 +302,12 @@ func (t *target) checkTopicSettings(ctx context.Context, s mirror.Settings, chec
 	for key, value := range s.Configs {
 		probe.Configs[key] = &value
 	}
-	created, err := t.admin.CreateTopic(ctx, probe)
+	_, err := t.admin.CreateTopic(ctx, probe)
 	if _, denied := errors.AsType[*ops.AuthorizationError](err); err != nil && !denied {
 		return fmt.Errorf("the mirror's topics cannot be created with these settings: %w", err)
 	}
-	replicas, advice := int(max(created.ReplicationFactor, s.ReplicationFactor)), "use --replication-factor source"
-	if s.SourceReplication {
+	replicas, advice := int(s.ReplicationFactor), "use --replication-factor source"
+	if replicas == 0 {
 		replicas, advice = check.Brokers, "this cluster has too few brokers"
 	}
 	var fewer []report.MirrorShortfall

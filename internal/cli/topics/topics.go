@@ -60,7 +60,7 @@ func newTopicsCreate(env command.Env) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if n := minISR(r); n > 1 && n == int(r.ReplicationFactor) {
+				if n, _ := minISR(r); n > 1 && n == int(r.ReplicationFactor) {
 					env.Warnf("min.insync.replicas=%d equals the replication factor, so one offline replica blocks acks=all writes", n)
 				}
 				if f.Output == "json" {
@@ -97,20 +97,21 @@ func printExisting(ctx context.Context, env command.Env, admin *ops.Admin, forma
 	return output.JSON(env.Out, row)
 }
 
-// minISR returns the new topic's min.insync.replicas, which may be an inherited default, or 0.
-func minISR(r kmsg.CreateTopicsResponseTopic) (n int) {
+// minISR returns the new topic's min.insync.replicas, or 0, and whether the topic itself sets it.
+func minISR(r kmsg.CreateTopicsResponseTopic) (n int, own bool) {
 	for _, c := range r.Configs {
 		if c.Name == "min.insync.replicas" && c.Value != nil {
 			n, _ = strconv.Atoi(*c.Value)
+			own = kmsg.ConfigSource(c.Source) == kmsg.ConfigSourceDynamicTopicConfig
 		}
 	}
-	return n
+	return n, own
 }
 
 // minISRWarning warns if min.insync.replicas exceeds the replication factor.
 func minISRWarning(r kmsg.CreateTopicsResponseTopic) string {
-	n := minISR(r)
-	if n <= max(int(r.ReplicationFactor), 0) {
+	n, own := minISR(r)
+	if n <= max(int(r.ReplicationFactor), 0) || !own && n == 2 { // a new cluster's default, even on a single node
 		return ""
 	}
 	return fmt.Sprintf("min.insync.replicas=%d exceeds the replication factor: acks=all waits for the topic's %s instead.\n", n,

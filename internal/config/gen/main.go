@@ -167,7 +167,7 @@ func readBy(name string) string {
 	text := string(rule.Reader)
 	switch {
 	case rule.FirstStart:
-		text = "controllers, at the cluster's first start; without ELR, " + text
+		text = "controllers, at the cluster's first start and to raise a stored 1; without ELR, " + text
 	case rule.Topic != "":
 		text += ", when the topic is created"
 	case rule.Decides != "":

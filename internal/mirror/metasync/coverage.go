@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"tidemark/internal/controller"
@@ -28,12 +29,21 @@ func replicasOf(t ops.TopicState) (n int) {
 	return n
 }
 
-// replicationFactor returns that of a new mirror topic; 0 for the default.
-func (r *round) replicationFactor(t ops.TopicState) int16 {
-	if r.mirror.SourceReplication {
-		return int16(min(replicasOf(t), len(r.img.Brokers)))
+// setReplication gives a new mirror topic the mirror's replication factor, or else the source's, and the source's minimum ISR.
+func (r *round) setReplication(t *mirror.TopicRequest, configs []ops.ConfigEntry) {
+	source := replicasOf(r.catalog.Topics[t.Name])
+	if t.ReplicationFactor = r.mirror.ReplicationFactor; t.ReplicationFactor == 0 {
+		t.SourceReplicas = int16(source)
 	}
-	return r.mirror.ReplicationFactor
+	if r.mirror.SourceReplication { // for an older controller
+		t.ReplicationFactor = int16(min(source, len(r.img.Brokers)))
+	}
+	for _, c := range configs {
+		if c.Name == "min.insync.replicas" && c.Value != nil {
+			n, _ := strconv.Atoi(*c.Value)
+			t.SourceMinISR = min(n, source)
+		}
+	}
 }
 
 // compareTopics finds what the copy lacks. The result outlasts the round, because a failover needs it without the source.

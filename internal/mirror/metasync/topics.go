@@ -71,8 +71,7 @@ func conflict(img *metadata.Image, name, topic string) error {
 func (r *round) addTopics(ctx context.Context) {
 	var requests []mirror.TopicRequest
 	request := func(t ops.TopicState) mirror.TopicRequest {
-		return mirror.TopicRequest{Name: t.Name, SourceTopicID: model.TopicID(t.ID), Partitions: int32(len(t.Partitions)),
-			ReplicationFactor: r.replicationFactor(t)}
+		return mirror.TopicRequest{Name: t.Name, SourceTopicID: model.TopicID(t.ID), Partitions: int32(len(t.Partitions))}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.followed)) {
 		if t := r.catalog.Topics[name]; len(t.Partitions) > len(r.partitions(name)) {
@@ -104,6 +103,7 @@ func (r *round) addTopics(ctx context.Context) {
 		}
 		t := request(r.catalog.Topics[name])
 		t.Configs, _ = wantedConfigs(r.mirror.Settings, name, configs[name])
+		r.setReplication(&t, configs[name])
 		requests = append(requests, t)
 	}
 	for some := range slices.Chunk(requests, topicsPerRequest) {

@@ -10,6 +10,9 @@ import org.apache.kafka.common.config.types.Password;
 final class Settings {
     static Properties of(KafkaConfig config) {
         Properties settings = new Properties();
+        // Tests that set neither rely on Kafka's defaults, for example to stop all but one broker.
+        settings.setProperty("default.replication.factor", "1");
+        settings.setProperty("min.insync.replicas", "1");
         config.originals().forEach((name, value) -> {
             if (value != null) settings.setProperty(name, text(value));
         });
