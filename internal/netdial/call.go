@@ -31,7 +31,7 @@ func (c call) await(ctx context.Context) (view, error) {
 			return view{}, c.noAnswer(ctx.Err())
 		}
 		v := c.name.view()
-		if len(v.addresses) > 0 && v.answers > c.before.answers || c.fallback.accepts(v) {
+		if v.answers > c.before.answers || c.fallback.accepts(v) {
 			return v, nil
 		}
 		return view{}, c.noAnswer(v.err)
@@ -81,8 +81,6 @@ func (c call) connectRemembered(ctx context.Context, v view) (net.Conn, error) {
 		c.noteFallback(v, latest)
 		c.fallback.Withdrawn = at.withdrawn
 		return nc, nil
-	case len(latest.addresses) == 0:
-		return nil, c.noAnswer(latest.err)
 	case !latest.hasSameAddresses(v) && c.isConfirmed(latest):
 		nc, _, err = c.connect(ctx, latest)
 		return nc, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -19,7 +20,7 @@ type attempt struct {
 }
 
 // Connect returns the first connection to any of the IP addresses of a host, and the index of that address.
-// It tries them in order, but an address that drops packets delays the next one only briefly.
+// It tries each address family in order, and an address that drops packets delays the next one only briefly.
 func Connect(ctx context.Context, network Network, ips []string, port string) (net.Conn, int, error) {
 	if len(ips) == 0 {
 		return nil, 0, errors.New("the host has no IP address")
@@ -39,10 +40,11 @@ func Connect(ctx context.Context, network Network, ips []string, port string) (n
 			}
 		}
 	}
+	order := alternateFamilies(ips)
 	for started, failed := 0, 0; failed < len(ips); {
 		var next <-chan time.Time
 		if started < len(ips) {
-			go try(started)
+			go try(order[started])
 			started, next = started+1, time.After(attemptDelay)
 		}
 		select {
@@ -55,6 +57,28 @@ func Connect(ctx context.Context, network Network, ips []string, port string) (n
 		}
 	}
 	return nil, 0, summarize(errs)
+}
+
+// alternateFamilies returns the indexes of ips so that IPv4 and IPv6 take turns, starting with the family of the first
+// (RFC 8305, section 4). A family without a working route then delays the other by one attempt, however many addresses it has.
+func alternateFamilies(ips []string) (order []int) {
+	var first, second []int
+	for i, ip := range ips {
+		if strings.Contains(ip, ":") == strings.Contains(ips[0], ":") {
+			first = append(first, i)
+		} else {
+			second = append(second, i)
+		}
+	}
+	for i := range max(len(first), len(second)) {
+		if i < len(first) {
+			order = append(order, first[i])
+		}
+		if i < len(second) {
+			order = append(order, second[i])
+		}
+	}
+	return order
 }
 
 // summarize returns a refusal only if every address that this host can use has refused: the peer may be running at a silent one.

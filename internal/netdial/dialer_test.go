@@ -86,7 +86,7 @@ func (fakeConn) Close() error           { return nil }
 
 func (w *world) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	to := netip.MustParseAddrPort(addr)
-	switch to.Addr().As4()[3] {
+	switch to.Addr().As16()[15] {
 	case 3:
 		return nil, syscall.ECONNREFUSED
 	case 4:
@@ -162,12 +162,17 @@ func TestSlowAndFailingDNS(t *testing.T) {
 		w.expect(nil, "DNS error after 0s")
 		w.expect(&Fallback{MaxAge: time.Second}, "DNS error after 0s")
 	})
-	inWorld(t, "a deleted name", func(w *world) {
+	inWorld(t, "a name server that does not know the name", func(w *world) {
 		w.warm(1)
 		w.dns(0, errNoSuchHost)
-		w.expect(new(Fallback), "no such host after 0s")
+		w.expect(new(Fallback), "remembered .1 after 0s")
+		w.expect(nil, "no such host after 0s")
 		w.dns(never, nil)
-		w.expect(new(Fallback), "DNS error after 2s")
+		w.expect(new(Fallback), "remembered .1 after 150ms")
+	})
+	inWorld(t, "a name that has never resolved", func(w *world) {
+		w.dns(0, errNoSuchHost)
+		w.expect(new(Fallback), "no such host after 0s")
 	})
 	inWorld(t, "the timeout of DialWithin excludes the lookup", func(w *world) {
 		w.dns(5*time.Second, nil, 1)
@@ -266,6 +271,14 @@ func TestSeveralAddresses(t *testing.T) {
 			w.expect(nil, c.second)
 		})
 	}
+	inWorld(t, "many silent IPv6 addresses before an IPv4 one", func(w *world) {
+		for i := range 16 {
+			w.ips = append(w.ips, fmt.Sprintf("2001:db8:%x::4", i+1))
+		}
+		w.ips = append(w.ips, "192.0.2.1")
+		w.expect(nil, ".1 after 250ms")
+		w.expect(nil, ".1 after 0s")
+	})
 	inWorld(t, "failed handshakes", func(w *world) {
 		w.dns(time.Millisecond, nil, 1, 2)
 		for _, want := range []string{".1 after 1ms", ".2 after 1ms", ".1 after 1ms"} {

@@ -2,8 +2,6 @@ package netdial
 
 import (
 	"context"
-	"errors"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -28,8 +26,7 @@ type name struct {
 
 	mu        sync.Mutex
 	addresses []*address    // of the latest answer that had any
-	missing   bool          // a later answer was "no such host"
-	answers   int           // how many there have been, including those
+	answers   int           // how many of those there have been
 	answered  lookup        // the one that returned addresses
 	err       error         // of the lookup that ended last
 	pending   []*lookup     // at most the oldest and the newest
@@ -83,11 +80,8 @@ func (n *name) view() view {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	v := view{resolved: n.answered.began, incarnation: n.answered.incarnation, settled: n.answered.settled,
-		answers: n.answers, err: n.err, ended: n.ended}
-	if !n.missing { // invariant 4
-		v.addresses = slices.Clone(n.addresses)
-		slices.SortStableFunc(v.addresses, func(a, b *address) int { return a.failed.Compare(b.failed) })
-	}
+		addresses: slices.Clone(n.addresses), answers: n.answers, err: n.err, ended: n.ended}
+	slices.SortStableFunc(v.addresses, func(a, b *address) int { return a.failed.Compare(b.failed) })
 	return v
 }
 
@@ -128,16 +122,13 @@ func (n *name) record(l *lookup, ips []string, err error) {
 	if i < 0 { // a newer lookup has replaced it
 		return
 	}
-	if dns, ok := errors.AsType[*net.DNSError](err); err == nil || ok && dns.IsNotFound {
+	if n.err = err; len(ips) > 0 { // invariant 4
 		n.pending[0].cancel()
 		n.pending = n.pending[i+1:]
-		n.answers, n.missing = n.answers+1, err != nil
+		n.replaceLocked(ips)
+		n.answers, n.answered, n.lent = n.answers+1, *l, false
 	} else {
 		n.pending = slices.Delete(n.pending, i, i+1)
-	}
-	if n.err = err; err == nil {
-		n.replaceLocked(ips)
-		n.answered, n.lent = *l, false
 	}
 	close(n.ended)
 	n.ended = make(chan struct{})

@@ -77,7 +77,7 @@ func TestDNSAddsAtMostASecondToAFailover(t *testing.T) {
 		t.Run(fmt.Sprint(layout.Nodes, " nodes"), func(t *testing.T) {
 			virtual.Run(t, virtual.Options{}, func(t *testing.T) {
 				h := startNamed(t, layout)
-				for _, fault := range []virtual.DNSFault{{}, virtual.SlowDNS, virtual.DeadDNS, virtual.FailingDNS} {
+				for _, fault := range []virtual.DNSFault{{}, virtual.SlowDNS, virtual.DeadDNS, virtual.FailingDNS, virtual.PublicDNS} {
 					h.Pass(70 * time.Second) // addresses are not trusted while DNS caches may predate a restart
 					victims := []*virtual.Node{h.activeController()}
 					if layout.Dedicated { // a leader too

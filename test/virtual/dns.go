@@ -12,6 +12,8 @@ import (
 type DNSFault struct {
 	Delay time.Duration
 	Fails bool // after the delay
+	// Unknown makes the failure a "no such host".
+	Unknown bool
 }
 
 // The faults of name servers, with the timeouts of a default resolver.
@@ -19,6 +21,8 @@ var (
 	SlowDNS    = DNSFault{Delay: 5 * time.Second}
 	DeadDNS    = DNSFault{Delay: 20 * time.Second, Fails: true}
 	FailingDNS = DNSFault{Fails: true}
+	// PublicDNS is a secondary server that responds while the private one refuses queries.
+	PublicDNS = DNSFault{Fails: true, Unknown: true}
 )
 
 // dns is the state of the name servers. Network.mu guards it.
@@ -84,9 +88,9 @@ func (s *sockets) LookupHost(ctx context.Context, host string) ([]string, error)
 	case <-time.After(fault.Delay):
 	}
 	switch {
-	case fault.Fails:
+	case fault.Fails && !fault.Unknown:
 		return nil, &net.DNSError{Err: "the name servers fail", Name: host, IsTimeout: fault.Delay > 0, IsTemporary: true}
-	case !found:
+	case fault.Fails || !found:
 		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
 	return []string{ip.String()}, nil
