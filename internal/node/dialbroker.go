@@ -42,12 +42,7 @@ func dialUntilFenced(ctx context.Context, image func() *metadata.Image, id model
 			}
 		}
 	}()
-	addr := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
-	conn, err := peer.Dial(dialing, addr, options)
-	if err == nil && conn.IsMisrouted(dialing, addr) { // a pool would keep the connection after DNS is corrected
-		_ = conn.Close()
-		return nil, fmt.Errorf("the address of broker %d, %s, leads to another broker", id, addr)
-	}
+	conn, err := peer.Dial(dialing, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), options)
 	if err != nil && dialing.Err() != nil && ctx.Err() == nil {
 		return nil, fmt.Errorf("broker %d is fenced and does not respond", id)
 	}

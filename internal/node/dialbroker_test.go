@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -80,7 +81,7 @@ func TestDialRejectsAnotherBrokerBehindTheName(t *testing.T) {
 		if err == nil {
 			_ = conn.Close()
 		}
-		if (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "leads to another broker") {
+		if (err != nil) != rejected || rejected && !errors.Is(err, peer.ErrOtherNode) {
 			t.Errorf("broker %d responds: got %v", responder, err)
 		}
 	}

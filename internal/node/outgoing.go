@@ -41,7 +41,9 @@ func (o outgoing) toController(clientID string, timeout time.Duration) peer.Opti
 // toQuorum returns the options for Raft and for fetches of the metadata log.
 func (o outgoing) toQuorum(c *config.Config) peer.Options {
 	o.silence = c.Wiring.QuorumTimeout
-	return o.toController(fmt.Sprintf("raft-client-%d", c.NodeID), c.Wiring.QuorumTimeout)
+	options := o.toController(fmt.Sprintf("raft-client-%d", c.NodeID), c.Wiring.QuorumTimeout)
+	options.ComparesClusterID = true
+	return options
 }
 
 // toLeader returns the options for a replica fetcher.

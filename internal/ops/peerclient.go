@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -54,6 +55,13 @@ func ConnectWithin(seeds []string, o peer.Options, memory func() peer.ResponseMe
 		nc, err := o.Env.Dial(ctx, addr)
 		if err != nil {
 			return nil, err
+		}
+		// franz-go checks the identity of the brokers that it discovers, but not of a seed.
+		if slices.Contains(seeds, addr) {
+			if err := peer.CheckTarget(ctx, nc, addr, o); err != nil {
+				_ = nc.Close()
+				return nil, err
+			}
 		}
 		if plain := nc; o.Open != nil {
 			if nc, err = o.Open(ctx, plain, addr); err != nil {

@@ -25,9 +25,12 @@ type Options struct {
 	Env environ.Env
 	// Dialer connects; nil is Env.Dial.
 	Dialer func(ctx context.Context, addr string) (net.Conn, error)
-	// Target returns who is expected at addr. With it, Dial uses a remembered IP address while DNS is slow or failing,
-	// and checks who responds there. Without it, Dial waits for DNS.
+	// Target returns who is expected at addr. With it, Dial checks which node a host name leads to, and uses a remembered
+	// IP address while DNS is slow or failing. Without it, Dial waits for DNS.
 	Target func(addr string) Target
+	// ComparesClusterID is for a caller whose every exchange compares the cluster IDs, and reports a mismatch as
+	// a configuration error. Dial then checks the Target only at a remembered address.
+	ComparesClusterID bool
 	// Open prepares a connection before Kafka's first request; nil leaves it as it is.
 	Open Opening
 	// Login is by what the peer knows this node; nil if it doesn't ask.
@@ -103,22 +106,22 @@ func Dial(ctx context.Context, addr string, o Options) (*Conn, error) {
 	defer cancel()
 	var fallback netdial.Fallback
 	dialing := ctx
-	target := o.checkableTarget(addr)
-	if target.ClusterID != "" {
+	target := o.targetOfName(addr)
+	if target.ClusterID != "" && !o.revealsSecret() {
 		dialing = fallback.Allow(ctx)
 	}
 	nc, err := connectStep(dialing, addr, o)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
-	if !fallback.Used {
+	if o.ComparesClusterID && !fallback.Used {
 		target = Target{}
 	}
 	c, err := handshake(ctx, nc, addr, o, target)
 	if err != nil {
 		o.Env.Outbound().Demote(addr, nc)
 		rejected := errors.Is(err, ErrAuthentication) || Refusal(err) != "" // which no rule takes for an exit
-		if fallback.IsStale() && !rejected || errors.Is(err, errOtherNode) {
+		if fallback.IsStale() && !rejected || fallback.Used && errors.Is(err, ErrOtherNode) {
 			err = fallback.Inconclusive(err)
 		}
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
@@ -190,7 +193,7 @@ func (c *Conn) negotiate(ctx context.Context, target Target) error {
 		return err
 	}
 	if target.namesBroker() && resp.ErrorCode == kerr.RebootstrapRequired.Code {
-		return fmt.Errorf("%w, which is not broker %d of cluster %s", errOtherNode, target.Broker, target.ClusterID)
+		return fmt.Errorf("%w, which is not broker %d of cluster %s", ErrOtherNode, target.Broker, target.ClusterID)
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return fmt.Errorf("ApiVersions: %w: %w", err, ErrUnsupported)

@@ -2,10 +2,8 @@ package peer
 
 import (
 	"context"
-	"net"
 
 	"tidemark/internal/model"
-	"tidemark/internal/netdial"
 	"tidemark/internal/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,21 +15,6 @@ const identityVersion = 5
 
 // ChecksIdentity reports whether IsOther can get a denial from the peer.
 func (c *Conn) ChecksIdentity() bool { return c.MaxVersion(wire.KeyApiVersions) >= identityVersion }
-
-// IsMisrouted reports whether the host name in addr has led to a broker other than the one that has registered it. A
-// stale DNS record does that once another pod has taken over the IP address.
-func (c *Conn) IsMisrouted(ctx context.Context, addr string) bool {
-	host, _, _ := net.SplitHostPort(addr) // it has been dialed
-	if c.o.Target == nil || !netdial.IsName(host) || !c.ChecksIdentity() {
-		return false
-	}
-	target := c.o.Target(addr)
-	if !target.namesBroker() {
-		return false
-	}
-	other, _ := c.IsOther(ctx, target.ClusterID, target.Broker) // the caller's next request reports a failure
-	return other
-}
 
 // IsOther reports whether the peer denies being the given broker of the given cluster. It needs no
 // authentication. A peer that cannot check its identity never denies it.

@@ -18,8 +18,9 @@ type Target struct {
 	Controller bool           // the address is a controller listener
 }
 
-// errOtherNode means that a different node has taken over a remembered address.
-var errOtherNode = errors.New("a different node responds")
+// ErrOtherNode means that a host name leads to another node than its Target. A stale DNS record does that
+// once another pod has taken over the IP address.
+var ErrOtherNode = errors.New("a different node responds")
 
 // errMoved breaks a connection to a remembered address.
 var errMoved = errors.New("the host name now resolves to other addresses")
@@ -27,15 +28,33 @@ var errMoved = errors.New("the host name now resolves to other addresses")
 // namesBroker reports whether ApiVersions can carry the target (KIP-1242).
 func (t Target) namesBroker() bool { return t.ClusterID != "" && t.Broker >= 0 && !t.Controller }
 
-// checkableTarget returns the zero value if the dial must not use a remembered address.
-func (o Options) checkableTarget(addr string) Target {
+// targetOfName returns the zero value unless addr has a host name whose node is known.
+func (o Options) targetOfName(addr string) Target {
 	host, _, _ := net.SplitHostPort(addr) // the dialer reports an invalid address
-	// Authentication precedes checkCluster, so a wrong node would learn the password or the token.
-	revealsSecret := o.Login != nil && o.Open == nil && !strings.HasPrefix(o.Login.Mechanism, "SCRAM-")
-	if o.Target == nil || !netdial.IsName(host) || revealsSecret {
+	if o.Target == nil || !netdial.IsName(host) {
 		return Target{}
 	}
 	return o.Target(addr)
+}
+
+// revealsSecret reports whether a wrong node would learn the password or the token, because authentication precedes checkCluster.
+func (o Options) revealsSecret() bool {
+	return o.Login != nil && o.Open == nil && !strings.HasPrefix(o.Login.Mechanism, "SCRAM-")
+}
+
+// CheckTarget checks who responds at the IP address of nc, for a client library that has dialed addr itself.
+func CheckTarget(ctx context.Context, nc net.Conn, addr string, o Options) error {
+	if o.targetOfName(addr).ClusterID == "" {
+		return nil
+	}
+	o.Dialer = func(ctx context.Context, _ string) (net.Conn, error) {
+		return o.Env.Dial(ctx, nc.RemoteAddr().String())
+	}
+	c, err := Dial(ctx, addr, o)
+	if err != nil {
+		return err
+	}
+	return c.Close()
 }
 
 // checkCluster covers the peers that have not checked their identity in ApiVersions. A wrong node of the right cluster
@@ -59,7 +78,7 @@ func (c *Conn) checkCluster(ctx context.Context, t Target) error {
 		other = view.ClusterID != t.ClusterID
 	}
 	if other {
-		return fmt.Errorf("%w, which is not in cluster %s", errOtherNode, t.ClusterID)
+		return fmt.Errorf("%w, which is not in cluster %s", ErrOtherNode, t.ClusterID)
 	}
 	return nil
 }

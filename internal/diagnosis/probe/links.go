@@ -3,6 +3,7 @@ package probe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"net"
 	"net/netip"
@@ -229,11 +230,11 @@ func (l *Links) probe(k linkKey, p *linkProbe, o peer.Options, redial bool) {
 	switch {
 	case err != nil && timedOut.Contact != "":
 		p.result = timedOut
-	case err != nil:
-		p.result = attempt{tcp: p.tcp, err: err}.classify()
-	case other:
+	case other, errors.Is(err, peer.ErrOtherNode):
 		p.result = report.Link{Contact: report.Gone, Misrouted: true, Step: report.StepIdentify,
 			Error: "a different broker responds at this address"}
+	case err != nil:
+		p.result = attempt{tcp: p.tcp, err: err}.classify()
 	default:
 		p.roundTrip = min(p.roundTrip, took) // a lost packet may have delayed the dial
 		info, _ := peer.ReadTCPInfo(p.tcp)

@@ -2,6 +2,7 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"slices"
@@ -19,8 +20,6 @@ type neighbour struct {
 	asking chan struct{} // semaphore, held during a query
 	conn   *peer.Conn    // guarded by asking
 	tcp    net.Conn      // the socket of conn
-	// misrouted means that conn leads to another broker; see peer.Conn.IsMisrouted.
-	misrouted bool
 
 	mu        sync.Mutex
 	contact   report.Contact // "" before the first question
@@ -243,10 +242,6 @@ func (n *neighbour) recordContact(c report.Contact, page string) {
 // probe probes the node. A connection that stops responding is kept open, because it distinguishes a
 // suspended process from a restarted one.
 func (n *neighbour) probe(ctx context.Context, at Endpoint) (report.Contact, string) {
-	if n.conn != nil && n.misrouted { // DNS may have been corrected
-		_ = n.conn.Close()
-		n.conn = nil
-	}
 	if n.conn != nil {
 		page, err := n.greet(ctx, n.conn, false)
 		if err == nil {
@@ -275,9 +270,11 @@ func (n *neighbour) probe(ctx context.Context, at Endpoint) (report.Contact, str
 	c, err := peer.Dial(ctx, at.addr, o)
 	switch {
 	case err == nil:
-		n.conn, n.misrouted = c, c.IsMisrouted(ctx, at.addr)
+		n.conn = c
 		page, _ := n.greet(ctx, c, true) // it has just responded
 		return report.Answers, page
+	case errors.Is(err, peer.ErrOtherNode): // the node may be running at another address
+		return report.Unreachable, ""
 	case n.tcp != nil && ctx.Err() != nil: // unlike a paused node, it has never responded
 		return report.Silent, ""
 	}

@@ -42,13 +42,14 @@ func (c *sourceConn) close() {
 	c.lease.Release()
 }
 
-func (l *link) dial(ctx context.Context, of mirror.Mirror, addr string, responseMax int32) (*sourceConn, error) {
+func (l *link) dial(ctx context.Context, of mirror.Mirror, addr string, responseMax int32, comparesClusterID bool) (*sourceConn, error) {
 	o, err := l.m.cfg.Source(of.Settings)
 	if err != nil {
 		return nil, credentialsError{err}
 	}
 	o.ClientID, o.Sequential = cmp.Or(o.ClientID, "tidemark-mirror-"+l.name), true
 	o.Target = func(string) peer.Target { return peer.Target{ClusterID: of.SourceClusterID, Broker: model.NoBroker} }
+	o.ComparesClusterID = comparesClusterID
 	memory := &lease{memory: l.m.cfg.Memory, mirror: l.name}
 	defer memory.Release()
 	o.ResponseMax, o.Memory, o.RequestTimeout = responseMax, memory, requestTimeout
@@ -164,7 +165,7 @@ func (c *locator) metadata(of mirror.Mirror, topics []string) (md peer.SourceMet
 }
 
 func (c *locator) request(of mirror.Mirror, addr string, topics []string) (peer.SourceMetadata, error) {
-	conn, err := c.dial(c.ctx, of, addr, maxMetadataBytes)
+	conn, err := c.dial(c.ctx, of, addr, maxMetadataBytes, true)
 	if err != nil {
 		return peer.SourceMetadata{}, err
 	}

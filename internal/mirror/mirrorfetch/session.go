@@ -146,7 +146,7 @@ func (s *session) connect() error {
 		return nil
 	}
 	of := s.mirror
-	conn, err := s.link.dial(s.ctx, of, s.addr, maxResponseBytes)
+	conn, err := s.link.dial(s.ctx, of, s.addr, maxResponseBytes, false)
 	if err != nil {
 		return err
 	}
