@@ -75,7 +75,7 @@ func (d *Dir) put(ctx context.Context, key string, body Body) error {
 		return err
 	}
 	incomplete := filepath.Join(d.root, incompleteDir)
-	if err := os.Mkdir(incomplete, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(incomplete, 0o750); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	d.swept.Do(func() { removeAbandoned(incomplete) })
@@ -85,14 +85,14 @@ func (d *Dir) put(ctx context.Context, key string, body Body) error {
 	}
 	defer os.Remove(f.Name())
 	if err = body.copyTo(cancelable{ctx, f}); err == nil {
-		err = errors.Join(f.Chmod(0o644), f.Sync())
+		err = errors.Join(f.Chmod(0o640), f.Sync())
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
 	// A concurrent Delete can remove the empty directory between the two calls.
 	for range 10 {
-		if err = os.MkdirAll(filepath.Dir(name), 0o755); err == nil {
+		if err = os.MkdirAll(filepath.Dir(name), 0o750); err == nil {
 			err = os.Rename(f.Name(), name)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {

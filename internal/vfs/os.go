@@ -29,7 +29,7 @@ type osFS struct {
 
 func openFile(name string, flags int) (File, error) {
 	fd, err := retry(func() (int, error) {
-		return unix.Open(name, flags|unix.O_CLOEXEC, 0o644)
+		return unix.Open(name, flags|unix.O_CLOEXEC, fileMode)
 	})
 	if err != nil {
 		return nil, pathError("open", name, err)
@@ -68,7 +68,7 @@ func (o *osFS) Lock(name string) (io.Closer, error) {
 	if o.locks[abs] {
 		return nil, pathError("lock", name, fmt.Errorf("%w by this process", ErrLocked))
 	}
-	fd, err := retry(func() (int, error) { return unix.Open(abs, unix.O_RDWR|unix.O_CREAT|unix.O_CLOEXEC, 0o644) })
+	fd, err := retry(func() (int, error) { return unix.Open(abs, unix.O_RDWR|unix.O_CREAT|unix.O_CLOEXEC, fileMode) })
 	if err != nil {
 		return nil, pathError("open", name, err)
 	}

@@ -13,6 +13,9 @@ import (
 // ten per replica, which dominates their cost, so each method uses one system call where package os
 // uses two to eight.
 
+// Modes of new directories and files. Other local users must not read records or the credentials in the metadata.
+const dirMode, fileMode = 0o750, 0o640
+
 func (*osFS) Remove(name string) error {
 	_, err := retry(func() (int, error) { return 0, unix.Unlink(name) })
 	switch err {
@@ -34,10 +37,10 @@ func (*osFS) Rename(oldName, newName string) error {
 }
 
 func (*osFS) MkdirAll(dir string) error {
-	if unix.Mkdir(dir, 0o755) == nil {
+	if unix.Mkdir(dir, dirMode) == nil {
 		return nil
 	}
-	return os.MkdirAll(dir, 0o755) // it is there, or its parent is not
+	return os.MkdirAll(dir, dirMode) // it is there, or its parent is not
 }
 
 // openDir opens a directory for names alone.
