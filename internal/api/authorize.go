@@ -174,6 +174,11 @@ func (r *RequestAuthorizer) AuthorizedOperations(t acl.ResourceType, name string
 	return int32(allowed)
 }
 
+// isAdministrator reports whether the client has ALTER on the cluster, with which it can grant itself any permission.
+func (r *RequestAuthorizer) isAdministrator() bool {
+	return r.authorizer.Ready(r.action.Principal) == nil && r.isAllowed(acl.Alter, acl.Cluster, "", false)
+}
+
 func (r *RequestAuthorizer) find(matches func(*RequiredPermission) bool) *RequiredPermission {
 	for i := range r.required {
 		if matches(&r.required[i]) {

@@ -81,9 +81,16 @@ func (f *Forwarding) Send(c *Call, body []byte) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patience(c.Msg))
 		defer cancel()
-		res, err := f.To.Envelope(ctx, peer.Envelope{Request: frame, Principal: peer.EncodePrincipal(c.Principal),
-			Host: hostBytes(c.Req.Conn.RemoteAddr()), Audited: c.handlers != nil && c.handlers.o.Audit != nil})
+		e := peer.Envelope{Request: frame, Principal: peer.EncodePrincipal(c.Principal),
+			Host: hostBytes(c.Req.Conn.RemoteAddr()), Audited: c.handlers != nil && c.handlers.o.Audit != nil}
+		if c.RequestAuthorizer != nil {
+			e.IsAdministrator = c.isAdministrator
+		}
+		res, err := f.To.Envelope(ctx, e)
 		switch {
+		case errors.Is(err, observer.ErrNoAuthorizer):
+			c.Fail(Errorf(kerr.ClusterAuthorizationFailed, "The active controller has no authorizer, so this request requires ALTER "+
+				"on the cluster. Set authorizer.class.name and super.users on every controller."))
 		case errors.Is(err, observer.ErrGivenUp):
 			c.Fail(Errorf(kerr.UnknownServerError, "The controller repeatedly closed the connection when this request was "+
 				"forwarded. See the controller log."))

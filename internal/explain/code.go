@@ -71,6 +71,7 @@ const (
 	CodePartialCommit          Code = "TRANSACTION_PARTIAL_COMMIT"
 	CodeTransactionsUnflushed  Code = "TRANSACTIONS_NOT_FLUSHED"
 	CodeHTTPExposed            Code = "HTTP_EXPOSED"
+	CodeAuthorizerMissing      Code = "AUTHORIZER_MISSING"
 	CodeSuddenRetention        Code = "RETENTION_SUDDEN"
 	CodeTopicDeleted           Code = "TOPIC_DELETED"
 	CodeNodeIsolated           Code = "NODE_ISOLATED"

@@ -96,6 +96,8 @@ var codeTable = []codeRow{
 	{code: CodeHTTPExposed,
 		meaning: "the admin API of a secured cluster is reachable from other machines and [ignores " +
 			"ACLs](../operations/authorization.md#admin-api)"},
+	{code: CodeAuthorizerMissing,
+		meaning: "brokers enforce ACLs, but a controller [has no authorizer](../operations/authorization.md)"},
 	{code: CodeSuddenRetention, traits: neverRootCause,
 		meaning: "retention deleted records right after a config change, or records that were long overdue"},
 	{code: CodeTopicDeleted, traits: neverRootCause, meaning: "a topic that had records was deleted in the last hour"},

@@ -8,7 +8,7 @@ var conditions = []func(*inquiry){
 	checkTransactions, checkPartialCommits, checkTransactionFlushing,
 	checkSafetyRules, checkSystemTopicConfigs, checkCapabilities, checkMinRacks,
 	checkDiskSpace, checkInternalReplication, checkRackSpread, checkHotPartitions, checkEmptyBrokers,
-	checkStrays, checkThrottleConfigs, checkMinISR, checkLeaderBalance, checkHTTPExposure,
+	checkStrays, checkThrottleConfigs, checkMinISR, checkLeaderBalance, checkHTTPExposure, checkControllerAuthorizers,
 	checkQuorumRacks, checkRackNames, checkCrossRackReads, checkControllerEndpoints, checkSettingEffects, checkDefaultReplication,
 	checkSingleCopyAcks, checkBusyFetchers, checkBusyPools, checkReadOnlyConfigs,
 }

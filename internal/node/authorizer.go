@@ -73,13 +73,13 @@ func (o *openTopics) onMetadata(img *metadata.Image, _ *metadata.Delta) {
 }
 
 // warnUnsecuredControllers logs an error if this broker has an authorizer but the controllers do not.
-// Forwarded requests are authorized by the controller, so they would bypass all ACLs.
+// Forwarded requests are authorized by the controller, so the broker then forwards only those of administrators.
 func (b *brokers) warnUnsecuredControllers(ctx context.Context, log *slog.Logger) {
 	if !b.cfg.Authorization.On {
 		return
 	}
 	if judges, err := b.quorum.Judges(ctx); err == nil && !judges {
-		log.Error("the controllers have no authorizer: any client that can connect to a broker can alter topics, configs, " +
-			"users and ACLs. Set authorizer.class.name and super.users on every controller")
+		log.Error("the controllers have no authorizer: brokers reject the admin requests of principals without ALTER on " +
+			"the cluster. Set authorizer.class.name and super.users on every controller")
 	}
 }

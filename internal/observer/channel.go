@@ -17,6 +17,9 @@ var ErrNoController = errors.New("no active controller")
 // ErrGivenUp means that controllers ended the connection over a request again and again.
 var ErrGivenUp = errors.New("the controller repeatedly closed the connection")
 
+// ErrNoAuthorizer means that a request was not forwarded, because the active controller would not apply ACLs to it.
+var ErrNoAuthorizer = errors.New("the active controller has no authorizer")
+
 var errNoAnswer = errors.New("the controller's response does not include the metadata partition")
 
 // sendsMax is how often a client's request is sent that isn't answered: a controller may
@@ -60,9 +63,11 @@ type ChannelConfig struct {
 // Channel. Safe for concurrent use; calls queue.
 type Channel struct {
 	cfg  ChannelConfig
-	turn chan struct{} // holds one token; its holder owns conn, addr and extended
+	turn chan struct{} // holds one token; its holder owns conn, addr, authorizes and extended
 	conn Controller
 	addr string
+	// authorizes means that the controller at the other end of conn is known to have an authorizer.
+	authorizes bool
 	// extended replaces Attempt after a request to addr has timed out: a large one may need longer to cross a slow link.
 	extended time.Duration
 
@@ -162,7 +167,10 @@ func (ch *Channel) Envelope(ctx context.Context, e peer.Envelope) (peer.Envelope
 	ctx, cancel := ch.whileOpen(ctx)
 	defer cancel()
 	sent := 0
-	return call(ctx, ch, func(_ context.Context, c Controller) (peer.EnvelopeResult, peer.Code, error) {
+	return call(ctx, ch, func(attempt context.Context, c Controller) (peer.EnvelopeResult, peer.Code, error) {
+		if err := ch.checkAuthorizer(attempt, e); err != nil {
+			return peer.EnvelopeResult{}, peer.CodeNone, err
+		}
 		term, end := ch.whileActive(ctx)
 		defer end()
 		res, err := c.Envelope(term, e)
@@ -173,6 +181,21 @@ func (ch *Channel) Envelope(ctx context.Context, e peer.Envelope) (peer.Envelope
 		}
 		return res, res.Code, err
 	})
+}
+
+// checkAuthorizer queries the connection that will carry e, because a controller can lose its authorizer in a restart.
+func (ch *Channel) checkAuthorizer(ctx context.Context, e peer.Envelope) error {
+	if e.IsAdministrator == nil || ch.authorizes {
+		return nil
+	}
+	code, err := ch.conn.DescribeACLs(ctx)
+	if err != nil {
+		return err
+	}
+	if ch.authorizes = code != peer.CodeSecurityDisabled; !ch.authorizes && !e.IsAdministrator() {
+		return ErrNoAuthorizer
+	}
+	return nil
 }
 
 // whileActive returns a context that ends when another controller is known to be active.
@@ -235,6 +258,9 @@ func call[R any](
 		res, code, err := attempt(ctx, ch, fn)
 		if err == nil && code != peer.CodeNotController {
 			return res, nil
+		}
+		if errors.Is(err, ErrNoAuthorizer) {
+			return zero, err
 		}
 		ch.drop()
 		if err == nil {
@@ -301,6 +327,6 @@ func (ch *Channel) connect(ctx context.Context, addr string) error {
 func (ch *Channel) drop() {
 	if ch.conn != nil {
 		_ = ch.conn.Close() // it is given up either way
-		ch.conn = nil
+		ch.conn, ch.authorizes = nil, false
 	}
 }

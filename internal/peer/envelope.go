@@ -18,6 +18,9 @@ type Envelope struct {
 	Principal []byte // Kafka's DefaultPrincipalData with its version in front
 	Host      []byte // the client's address: 4 or 16 bytes
 	Audited   bool   // see wire.TagAudited
+	// IsAdministrator is set by a broker with ACLs, and is not sent. A controller without an authorizer
+	// gets the request only if it returns true.
+	IsAdministrator func() bool
 }
 
 // EnvelopeResult is the controller's answer to the inner request.

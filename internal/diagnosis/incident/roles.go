@@ -12,6 +12,7 @@ var (
 		explain.CodeRetentionPaused, explain.CodeMixedQuorum, explain.CodeMetadataUnreadable, explain.CodeFeatureUnsupported,
 		explain.CodeConfigMismatch, explain.CodeSettingIneffective, explain.CodeInternalRetention, explain.CodeSafetySuspended,
 		explain.CodeMinRacksRelaxed, explain.CodeMinRacksUnenforced, explain.CodeStrayReplicas, explain.CodeHTTPExposed,
+		explain.CodeAuthorizerMissing,
 		explain.CodeDiskFilling, explain.CodeMirrorPaused}
 	// past report an event at Finding.Since, for long after it.
 	past = []explain.Code{explain.CodeUncleanElection, explain.CodeRecordsLost, explain.CodePartitionRecreated,
