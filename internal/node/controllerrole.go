@@ -43,6 +43,7 @@ func (n *Node) startController(nodeCtx context.Context) {
 		go keys.Run(ctx)
 	}
 	go n.yieldWhileDegraded(ctx, q)
+	go closeRevokedOnController(ctx, q, n.control)
 	r := peer.ControllerRegistration{Controller: n.o.Config.NodeID, Incarnation: RandomUUID(),
 		Listeners: n.advertised(true), Features: registeredFeatures(feature.Controller, nil)}
 	if q.HandedOver() {

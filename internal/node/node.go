@@ -249,6 +249,7 @@ func (n *Node) openRoles() error {
 	}
 	n.servers, err = n.listen(func(l config.Listener) bool { return !l.Controller }, n.brk.handlers,
 		scramUsers{image: n.brk.observer.Image, bootstrap: metadata.Empty(), key: c.TokenKey})
+	n.brk.observer.Subscribe(func(_ *metadata.Image, d *metadata.Delta) { closeRevoked(n.servers, d) })
 	return err
 }
 

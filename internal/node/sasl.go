@@ -46,7 +46,8 @@ func (u scramUsers) Credential(h sasl.Hash, name string, token bool) (c sasl.Cre
 	if bootstrapping {
 		img = u.bootstrap
 	}
-	r := img.ScramCredentials[metadata.ScramKey{User: name, Mechanism: int8(h)}]
+	key := metadata.ScramKey{User: name, Mechanism: int8(h)}
+	r := img.ScramCredentials[key]
 	if r == nil {
 		if bootstrapping && u.unknown != nil {
 			u.unknown(report.ScramUser{Name: name, Mechanism: h.String()})
@@ -54,7 +55,7 @@ func (u scramUsers) Credential(h sasl.Hash, name string, token bool) (c sasl.Cre
 		return c, who, false
 	}
 	return sasl.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: int(r.Iterations)},
-		sasl.Identity{Name: name}, true
+		sasl.Identity{Name: name, Revoked: u.userRevoked(key, !bootstrapping)}, true
 }
 
 // token returns the credential and owner of an unexpired delegation token.
@@ -62,13 +63,13 @@ func (u scramUsers) token(h sasl.Hash, t *metadata.DelegationTokenRecord) (c sas
 	if t == nil || u.key.Empty() {
 		return c, who, false
 	}
-	ends := time.UnixMilli(min(t.ExpirationTimestamp, t.MaxTimestamp))
+	ends := tokenExpiry(t)
 	if !time.Now().Before(ends) {
 		return c, who, false
 	}
 	c, err := u.key.Credential(h, t.TokenID)
 	_, name, _ := strings.Cut(t.Owner, ":")
-	return c, sasl.Identity{Name: name, Token: true, Expires: ends}, err == nil
+	return c, sasl.Identity{Name: name, Token: true, Expires: ends, Revoked: u.tokenRevoked(t.TokenID, ends)}, err == nil
 }
 
 // forListener returns a listener's SASL session factory, or nil if it does not use SASL.

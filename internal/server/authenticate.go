@@ -37,6 +37,7 @@ type Authenticator interface {
 type Step struct {
 	Response   []byte         // header and body; nil sends nothing
 	Principal  *acl.Principal // set when authentication succeeds
+	Revoked    func() bool    // with Principal, unless the credential cannot be deleted; see CloseRevoked
 	Err        error          // closes the connection after the response
 	Failed     bool           // counts as a failed authentication
 	PendingErr error          // a failure not yet reported; the client may disconnect first
@@ -85,7 +86,7 @@ func (c *Conn) handleAuthFrame(frame []byte) (bool, error) {
 		return false, err
 	}
 	if !handles {
-		return false, nil
+		return c.dropIfRevoked(frame), nil
 	}
 	c.handshakeAdvanced()
 	step := c.login.Respond(frame, c.now)
@@ -114,6 +115,7 @@ func (c *Conn) handleAuthFrame(frame []byte) (bool, error) {
 			c.endPending()
 			c.readUntil(time.Time{})
 		}
+		return true, c.watchCredential(step.Revoked)
 	}
 	return true, nil
 }

@@ -72,6 +72,7 @@ type Conn struct {
 	awaitsMemory atomic.Bool  // the reader waits for memory
 	paused       atomic.Int64 // until when nothing is read, unix ns; 0: it is read
 	dismissed    atomic.Bool  // see Dismiss
+	credential   credential
 	arrival      arrival
 	pending      pendingAuth
 	unread       unread

@@ -49,16 +49,19 @@ func (s *Server) DismissAll(reason error, exempt func(clientID *string) bool) {
 		}
 		// A busy client always has a pending request, unless its next ones are left unread.
 		c.Pause(dismissDeadline + time.Second)
-		var check func()
-		check = func() {
-			if closed, pending := c.outputState(); pending && !closed && time.Now().Before(deadline) {
-				time.AfterFunc(dismissRetry, check)
-			} else {
-				c.Close(reason)
-			}
-		}
-		time.AfterFunc(dismissRetry, check)
+		c.closeAfterResponses(reason, deadline)
 	}
+}
+
+// closeAfterResponses closes the connection as soon as all its responses are sent, or at the deadline.
+func (c *Conn) closeAfterResponses(reason error, deadline time.Time) {
+	time.AfterFunc(dismissRetry, func() {
+		if closed, pending := c.outputState(); pending && !closed && time.Now().Before(deadline) {
+			c.closeAfterResponses(reason, deadline)
+		} else {
+			c.Close(reason)
+		}
+	})
 }
 
 func (c *Conn) outputState() (closed, pending bool) {

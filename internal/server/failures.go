@@ -138,7 +138,8 @@ func (r *Request) FailedWith(code int16, resource, message string, cause report.
 
 // connectionFailed records a connection that this node closed or rejected for cause.
 func (s *Server) connectionFailed(host netip.Addr, reason error) {
-	if s.cfg.Stats != nil && !errors.Is(reason, ErrIdle) && !errors.Is(reason, ErrOutdated) && !s.stopping() {
+	if s.cfg.Stats != nil && !errors.Is(reason, ErrIdle) && !errors.Is(reason, ErrOutdated) && !errors.Is(reason, ErrRevoked) &&
+		!s.stopping() {
 		cause := report.ConnectionCause(reason)
 		k := seriesKey{kind: kindConnection, resource: s.cfg.Listener, host: host, reason: cause.Kind, errno: cause.Errno}
 		s.cfg.Stats.failures.add(k, host, reason.Error(), cause, time.Now())

@@ -177,7 +177,7 @@ func (s *Session) token(response []byte, now time.Time) server.Step {
 	if challenge == nil {
 		challenge = []byte{}
 	}
-	return server.Step{Response: challenge, Principal: s.principalIfDone(who), PendingErr: s.pendingError()}
+	return s.step(challenge, who)
 }
 
 func (s *Session) authenticate(h wire.Header, req *kmsg.SASLAuthenticateRequest, now time.Time) server.Step {
@@ -197,7 +197,7 @@ func (s *Session) authenticate(h wire.Header, req *kmsg.SASLAuthenticateRequest,
 	if resp.SASLAuthBytes = challenge; challenge == nil {
 		resp.SASLAuthBytes = []byte{}
 	}
-	return server.Step{Response: wire.EncodeResponse(h, resp), Principal: s.principalIfDone(who), PendingErr: s.pendingError()}
+	return s.step(wire.EncodeResponse(h, resp), who)
 }
 
 // pendingError returns the error of an exchange that is still in progress but can no longer succeed.
@@ -208,11 +208,12 @@ func (s *Session) pendingError() error {
 	return nil
 }
 
-func (s *Session) principalIfDone(who *sasl.Identity) *acl.Principal {
+// step returns the outcome of a frame that the mechanism has accepted. who is nil while the exchange continues.
+func (s *Session) step(response []byte, who *sasl.Identity) server.Step {
 	if who == nil {
-		return nil
+		return server.Step{Response: response, PendingErr: s.pendingError()}
 	}
-	return s.principal
+	return server.Step{Response: response, Principal: s.principal, Revoked: who.Revoked}
 }
 
 // complete completes authentication and returns the session lifetime; 0 means no expiry.

@@ -30,6 +30,8 @@ type Identity struct {
 	Name    string
 	Token   bool      // by a delegation token
 	Expires time.Time // expiry of the credential; zero means never
+	// Revoked reports whether the credential has been deleted since. It is nil for one that cannot be, and safe for concurrent use.
+	Revoked func() bool
 }
 
 // Client is the client side of one SASL authentication.
