@@ -48,7 +48,14 @@ func TestDeletionsHaveADryRunAndACLsAnUndo(t *testing.T) {
 	n.expect(t, "acls delete --topic absent -o json -o text", 1, "no ACL matches")
 
 	code, out, script := n.client(t, "", "acls", "delete", "--operation", "read")
-	calls := shellwords.Run(t, "sh", script)
+	if code != 0 || strings.Contains(out, "DENY") {
+		t.Fatalf("without --deny: exit code %d:\n%s%s", code, out, script)
+	}
+	listed(1)
+	n.expect(t, "acls delete --operation read", 1, "only with --deny")
+	n.expect(t, "acls delete --deny", 2, "at least one filter")
+	code, out, denials := n.client(t, "", "acls", "delete", "--operation", "read", "--deny")
+	calls := shellwords.Run(t, "sh", denials+script)
 	if code != 0 || strings.Contains(out, "acls add") || len(calls) != 2 || !slices.Contains(calls[0], "--deny") {
 		t.Fatalf("exit code %d:\n%s%s", code, out, script)
 	}

@@ -103,7 +103,7 @@ func TestRepeatedACLFlags(t *testing.T) {
 	}{
 		{"add --deny --principal User:a --principal User:b --topic x --topic y --operation read", 4},
 		{"list", 4},
-		{"delete --principal User:a --topic x --topic y", 2},
+		{"delete --deny --principal User:a --topic x --topic y", 2},
 		{"list --principal User:a --principal User:b", 2},
 	} {
 		if out := n.must(t, "", strings.Fields("acls "+tt.args)...); strings.Count(out, "DENY") != tt.rows {

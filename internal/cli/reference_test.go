@@ -73,6 +73,8 @@ func TestReleasedCommandsAndFlagsExist(t *testing.T) {
 	now := surface(Commands())
 	changedDefaults := strings.NewReplacer( // each has an upgrade step in the changelog
 		`consume --isolation-level "" string "read_uncommitted"`, `consume --isolation-level "" string "read_committed"`,
+		`users add --mechanism "" string "SCRAM-SHA-512"`, `users add --mechanism "" string ""`,
+		`users delete --mechanism "" string "SCRAM-SHA-512"`, `users delete --mechanism "" string ""`,
 	)
 	for line := range strings.SplitSeq(changedDefaults.Replace(strings.TrimSpace(string(text))), "\n") {
 		if !slices.Contains(now, line) {

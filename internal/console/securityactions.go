@@ -44,6 +44,11 @@ func (c *call) findCredential(q Credential, p *plan) (h sasl.Hash, exists bool, 
 	if exists && c.user.principal.Name == q.Name && c.user.identity.sasl != nil && c.user.identity.sasl.Name() == q.Mechanism {
 		p.Warnings = append(p.Warnings, "You signed in with this credential, so your session will end.")
 	}
+	for _, other := range all {
+		if other.Mechanism != h {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("The user's %v credential keeps working with its own password.", other.Mechanism))
+		}
+	}
 	return h, exists, err
 }
 

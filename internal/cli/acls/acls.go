@@ -98,19 +98,17 @@ func newACLsDelete(env command.Env) *cobra.Command {
 		Use:   "delete",
 		Short: "Delete the ACLs that match the flags, and print them",
 		Long: `Delete the ACLs that match the flags, and print them. A repeated flag matches
-any of its values. Without --deny, both ALLOW and DENY ACLs match. The commands
-that restore the deleted ACLs are printed on standard error.`,
+any of its values. Only ALLOW ACLs match, or with --deny only DENY ACLs, whose
+deletion can grant access. The commands that restore the deleted ACLs are
+printed on standard error.`,
 		Example: "  tidemark acls delete --principal User:alice --topic orders",
 	}
 	ch.AddLateDryRun(c)
 	f.add(c, "")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		filters, err := f.filters()
+		filters, err := f.deletionFilters()
 		if err != nil {
 			return err
-		}
-		if filters[0] == acl.Any {
-			return command.Usagef("specify at least one filter, such as --principal or --topic; an empty filter would delete all ACLs")
 		}
 		return conn.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
 			if ch.DryRun {

@@ -7,13 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/auth"
-	"tidemark/internal/auth/sasl"
 	"tidemark/internal/cli/client"
 	"tidemark/internal/cli/command"
 	"tidemark/internal/cli/flags"
@@ -61,92 +58,6 @@ func newUsersList(env command.Env) *cobra.Command {
 		}}
 	f.Add(c)
 	return c
-}
-
-const mechanismHelp = "SCRAM-SHA-512 or SCRAM-SHA-256; each has a separate credential"
-
-// mechanismFlag is --mechanism.
-func mechanismFlag(name string) (sasl.Hash, error) {
-	h, ok := sasl.HashOf(strings.ToUpper(name))
-	if !ok {
-		return 0, command.Usagef("--mechanism %s: expected SCRAM-SHA-512 or SCRAM-SHA-256", name)
-	}
-	return h, nil
-}
-
-func newUsersAdd(env command.Env) *cobra.Command {
-	var f client.AdminFlags
-	var mechanism, file string
-	var iterations int32
-	c := &cobra.Command{
-		Use:   "add USER",
-		Short: "Create or update a SCRAM credential",
-		Long: `Create or update a SCRAM credential. The password is the first line of
---password-file or of standard input. Only a salted hash is sent to the cluster.`,
-		Example: `  head -c 24 /dev/urandom | base64 | tee alice.secret | tidemark users add alice
-  tidemark users add alice --password-file alice.secret`,
-		Args: flags.ExactArgs(1, "one user"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			h, err := mechanismFlag(mechanism)
-			if err != nil {
-				return err
-			}
-			password, err := readPassword(env, file, args[0])
-			if err != nil {
-				return err
-			}
-			if strings.HasPrefix(args[0], "User:") {
-				env.Warnf("the user name includes User:, so its principal will be User:%s", args[0])
-			}
-			if text := password.Reveal(); strings.TrimSpace(text) != text {
-				env.Warn("the password starts or ends with white space, which is part of it")
-			}
-			return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
-				err := admin.SetCredential(ctx, ops.Credential{User: args[0], Mechanism: h, Iterations: iterations}, password)
-				return printResult(&f, env, "Added", args[0], h, err)
-			})
-		},
-	}
-	f.Add(c)
-	c.Flags().StringVar(&mechanism, "mechanism", sasl.ScramSHA512, mechanismHelp)
-	c.Flags().StringVar(&file, "password-file", "", "file whose first line is the password")
-	c.Flags().Int32Var(&iterations, "iterations", 4096, "SCRAM iteration count, 4096 to 16384")
-	return c
-}
-
-func newUsersDelete(env command.Env) *cobra.Command {
-	var f client.AdminFlags
-	var mechanism string
-	c := &cobra.Command{Use: "delete USER", Short: "Delete a SCRAM credential",
-		Example: "  tidemark users delete alice",
-		Args:    flags.ExactArgs(1, "one user"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			h, err := mechanismFlag(mechanism)
-			if err != nil {
-				return err
-			}
-			return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
-				return printResult(&f, env, "Deleted", args[0], h, admin.DeleteCredential(ctx, args[0], h))
-			})
-		}}
-	f.Add(c)
-	c.Flags().StringVar(&mechanism, "mechanism", sasl.ScramSHA512, mechanismHelp)
-	return c
-}
-
-// printResult reports the outcome err of a change to one credential.
-func printResult(f *client.AdminFlags, env command.Env, did, user string, h sasl.Hash, err error) error {
-	if _, rejected := errors.AsType[*kerr.Error](err); rejected {
-		return fmt.Errorf("user %s: %w", legible.Line(user), err)
-	}
-	if err != nil {
-		return err
-	}
-	if f.Output == "json" {
-		return output.JSON(env.Out, map[string]string{"user": user, "mechanism": h.String(), "done": strings.ToLower(did)})
-	}
-	_, err = fmt.Fprintf(env.Out, "%s %s for %v.\n", did, legible.Line(user), h)
-	return err
 }
 
 // passwordMax bounds the bytes that are read for a password.
