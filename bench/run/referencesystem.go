@@ -52,6 +52,7 @@ func (r referenceSystem) settings(n *node) []string {
 			modules, driver.CrowdUser, driver.CrowdPassword),
 		"listener.name.crowd.scram-sha-256.sasl.jaas.config=" + modules + "scram.ScramLoginModule required;",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+		"tidemark.http.authorization.enable=false", // the runner reads the admin API without credentials
 		"log.index.interval.bytes=1", "offsets.topic.num.partitions=50", "leader.imbalance.check.interval.seconds=5",
 	}
 	if sasl := r.sasl[n.id-1]; sasl.dial != sasl.listen { // the link has no SYN cookies, on which Kafka's default of 50 relies

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"tidemark/internal/auth"
@@ -123,6 +124,14 @@ func (v values) httpUsers(key string) (map[string]auth.Secret, error) {
 		users[name] = auth.NewSecret(password)
 	}
 	return users, nil
+}
+
+// AuthenticatesClients reports whether any listener does. Beside it, an open listener is meant for nodes,
+// and its anonymous principal is often a super user.
+func (c *Config) AuthenticatesClients() bool {
+	return slices.ContainsFunc(c.Listeners, func(l Listener) bool {
+		return (l.Protocol.SASL() || c.ClientAuth(l) != "none") && (!l.Controller || !c.Broker)
+	})
 }
 
 // LoadHTTP reads only the admin API's settings, for commands that probe the local node. Unlike

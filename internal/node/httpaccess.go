@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"tidemark/internal/acl"
 	"tidemark/internal/admin"
@@ -35,7 +34,10 @@ func (n *Node) guardHTTP(h *admin.Handler, acls api.Authorizer) http.Handler {
 		return admin.Guard(h, c.HTTP.Users, &n.attempts, hostNames(c), c.HTTP.AllowedHosts)
 	}
 	a := &admin.Authenticator{Handler: h, Users: c.HTTP.Users, Scrapers: c.HTTP.MetricsUsers, Kafka: n.console, Attempts: &n.attempts,
-		LocalToken: n.writeLocalToken(), Anonymous: !authenticatesClients(c), Ready: func(acl.Principal) error { return nil }}
+		Anonymous: !c.AuthenticatesClients(), Ready: func(acl.Principal) error { return nil }}
+	if acls != nil || !a.Anonymous || a.Users != nil { // otherwise every client may read everything
+		a.LocalToken = n.writeLocalToken()
+	}
 	if acls != nil {
 		a.Ready = acls.Ready
 	}
@@ -43,14 +45,6 @@ func (n *Node) guardHTTP(h *admin.Handler, acls api.Authorizer) http.Handler {
 		a.Certificate = side.Identify
 	}
 	return admin.Guard(a, nil, nil, hostNames(c), c.HTTP.AllowedHosts)
-}
-
-// authenticatesClients reports whether any listener does. Beside it, an open listener is meant for nodes,
-// and its anonymous principal is often a super user.
-func authenticatesClients(c *config.Config) bool {
-	return slices.ContainsFunc(c.Listeners, func(l config.Listener) bool {
-		return (l.Protocol.SASL() || c.ClientAuth(l) != "none") && (!l.Controller || !c.Broker)
-	})
 }
 
 // writeLocalToken lets those who can read the node's files use its admin API, as a shutdown hook must.
@@ -68,7 +62,7 @@ func httpExposure(c *config.Config) string {
 	host, _, _ := net.SplitHostPort(h.Address)
 	local := (host == "localhost" || net.ParseIP(host).IsLoopback()) && len(h.AllowedHosts) == 0 // else a proxy is likely
 	open := h.Users == nil && (h.TLS == nil || h.TLS.ClientAuth != "required")
-	if h.Off || h.Authorization || local || !c.Authorization.On && !(open && authenticatesClients(c)) {
+	if h.Off || h.Authorization || local || !c.Authorization.On && !(open && c.AuthenticatesClients()) {
 		return ""
 	}
 	return h.Address

@@ -143,9 +143,18 @@ func (w *webNode) leaveTraces(t *testing.T) {
 	}
 }
 
+func TestHTTPRequiresAuthenticationByDefault(t *testing.T) {
+	anonymous := startWebNode(t).browser(t, "127.0.0.1", "", "")
+	for path, want := range map[string]int{"/v1/state": 401, "/v1/events": 401, "/v1/bundle?seconds=0": 401, "/metrics": 401,
+		"/livez": 200, "/": 200, "/v1/console/session": 200} {
+		if code, body := anonymous.do(path, ""); code != want {
+			t.Errorf("%s: %d, want %d: %.200s", path, code, want, body)
+		}
+	}
+}
+
 func TestHTTPAppliesACLs(t *testing.T) {
-	w := startWebNode(t, "tidemark.http.authorization.enable=true", "tidemark.http.metrics.users=prometheus:scrape",
-		"group.initial.rebalance.delay.ms=0")
+	w := startWebNode(t, "tidemark.http.metrics.users=prometheus:scrape", "group.initial.rebalance.delay.ms=0")
 	w.leaveTraces(t)
 	as := func(user, password string) browser { return w.browser(t, "127.0.0.1", user, password) }
 	token, _ := os.ReadFile(filepath.Join(w.state, config.LocalTokenFile))
@@ -203,10 +212,10 @@ func TestHTTPAppliesACLs(t *testing.T) {
 
 // The status tag applies ACLs whatever tidemark.http.authorization.enable says.
 func TestStatusTagHidesWhatMayNotBeDescribed(t *testing.T) {
-	w := startWebNode(t, "group.initial.rebalance.delay.ms=0")
+	w := startWebNode(t, "tidemark.http.authorization.enable=false", "group.initial.rebalance.delay.ms=0")
 	w.leaveTraces(t)
 	if code, body := w.browser(t, "127.0.0.1", "", "").do("/v1/state", ""); code != 200 || !strings.Contains(body, "theirs") {
-		t.Errorf("HTTP has changed without the setting: %d", code)
+		t.Errorf("HTTP applies ACLs although that is disabled: %d", code)
 	}
 	relayed := "/v1/peer/bundle?seconds=0&type=User&name=alice&host=127.0.0.1"
 	if _, body, _ := w.broker.Status(t.Context(), relayed); strings.Contains(unzipped(body), "theirs") ||
@@ -241,7 +250,7 @@ func TestStatusTagHidesWhatMayNotBeDescribed(t *testing.T) {
 }
 
 func TestExplainReportsHTTPExposure(t *testing.T) {
-	for setting, want := range map[string]bool{"": true, "tidemark.http.authorization.enable=true": false} {
+	for setting, want := range map[string]bool{"": false, "tidemark.http.authorization.enable=false": true} {
 		w := startWebNode(t, "tidemark.http.allowed.hosts=proxy.example", setting)
 		var a explain.Answer
 		_, body, _ := w.broker.Status(t.Context(), "/v1/explain")

@@ -137,7 +137,7 @@ func (n *Node) listenHTTP() error {
 		l = tls.NewListener(l, side.Server())
 	}
 	open := h.Users == nil && (h.TLS == nil || h.TLS.ClientAuth != "required") &&
-		!(h.Authorization && (acls != nil || authenticatesClients(n.o.Config)))
+		!(h.Authorization && (acls != nil || n.o.Config.AuthenticatesClients()))
 	if addr, ok := l.Addr().(*net.TCPAddr); ok && !addr.IP.IsLoopback() && open {
 		n.o.Log.Warn("the admin API and web console are exposed without authentication; "+
 			"set tidemark.http.users=NAME:PASSWORD to require it",

@@ -532,11 +532,11 @@ func (n *Node) WaitReady() {
 	})
 }
 
-// Get asks the node's HTTP side.
+// Get requests a path of the node's admin API, with the local token if the node has one.
 func (n *Node) Get(path string) (int, string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.URL(path), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.TokenURL(path), nil)
 	if err != nil {
 		return 0, "", err
 	}

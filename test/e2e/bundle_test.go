@@ -56,7 +56,7 @@ func TestBundle(t *testing.T) {
 	for _, n := range c.Others(c.Node(5)) {
 		explained(t, n, "Controller 5 is down: the quorum cannot tolerate another failure.")
 	}
-	for by, asked := range map[string][]string{"kafka": flags, "http": {"--http", c.Node(4).URL("/")}} {
+	for by, asked := range map[string][]string{"kafka": flags, "http": {"--http", c.Node(4).TokenURL("/")}} {
 		file := filepath.Join(t.TempDir(), by+".zip")
 		out := cluster.Run(t, "", append([]string{"bundle", "-o", file}, asked...)...)
 		if !strings.Contains(out, "\n"+file+" (") || !strings.Contains(out, "\nnode 5: not responding: ") {

@@ -36,10 +36,10 @@ func TestConsoleInABrowser(t *testing.T) {
 	c.fillHostile()
 	c.fillArchive()
 	c.fillLedger()
-	oauth, token := startOAuthConsole(t)
+	oauth, token := startOAuthConsole(t, openHTTP)
 	fillHuge(t, oauth.Addr())
 	run("console.test", "OAUTH_URL="+oauth.URL("/"), "TOKEN="+token("kafka", time.Hour), "EXPIRED_TOKEN="+token("kafka", -time.Minute),
-		"CONSOLE_URL="+c.url, "SECURED_URL="+startSecuredConsole(t).URL("/"), "HOSTILE_NAME="+hostileName,
+		"CONSOLE_URL="+c.url, "SECURED_URL="+startSecuredConsole(t, openHTTP).URL("/"), "HOSTILE_NAME="+hostileName,
 		"LONG_TOPIC="+longTopic, "TIME_OF_ORDER_590="+began.Add(590*time.Second).UTC().Format(time.RFC3339))
 }
 
@@ -68,7 +68,7 @@ func TestConsolePictures(t *testing.T) {
 		c.fill()
 		c.fillHostile()
 		c.fillArchive()
-		playwright(t)("pictures", "CONSOLE_URL="+c.url, "SECURED_URL="+startSecuredConsole(t).URL("/"), "LONG_TOPIC="+longTopic,
+		playwright(t)("pictures", "CONSOLE_URL="+c.url, "SECURED_URL="+startSecuredConsole(t, openHTTP).URL("/"), "LONG_TOPIC="+longTopic,
 			"PICTURES="+*pictures)
 	})
 }

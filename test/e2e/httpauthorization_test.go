@@ -17,7 +17,10 @@ import (
 	"tidemark/test/wait"
 )
 
-var httpAuthorization = []string{"tidemark.http.authorization.enable=true", "tidemark.http.metrics.users=prometheus:scrape"}
+var httpAuthorization = []string{"tidemark.http.metrics.users=prometheus:scrape"}
+
+// openHTTP is for the views of a secured cluster that a browser then gets before it signs in.
+const openHTTP = "tidemark.http.authorization.enable=false"
 
 // httpUser reads the admin API with a client's certificate or cookies, and an Authorization header unless that is empty.
 type httpUser struct {

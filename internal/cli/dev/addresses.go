@@ -62,7 +62,7 @@ func (f devFlags) warnAboutHosts(w io.Writer, n *devNode) {
 	host := f.hosts.listen()
 	private := host == "localhost" || net.ParseIP(host).IsLoopback()
 	if !private && f.secure {
-		fmt.Fprintf(w, "warning: listening on %s; --secure does not encrypt the web console or protect the admin API\n", host)
+		fmt.Fprintf(w, "warning: listening on %s; --secure does not encrypt the web console or the admin API\n", host)
 	} else if !private {
 		fmt.Fprintf(w, "warning: listening on %s; any client that reaches these ports can read and delete data, and stop nodes\n", host)
 	}

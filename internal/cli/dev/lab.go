@@ -67,9 +67,7 @@ func listenLab(f devFlags, nodes []*devNode) (*lab, error) {
 // protect makes the lab address no more permissive than a node with this configuration.
 func (l *lab) protect(c *config.Config) {
 	l.allowed, l.hasACLs = c.HTTP.AllowedHosts, c.Authorization.On
-	clients := c.Console.Listener
-	if c.HTTP.Off || c.HTTP.Users != nil || c.HTTP.TLS != nil || c.HTTP.Authorization || c.Authorization.On || !c.Console.Actions ||
-		clients.Protocol.SASL() || c.ClientAuth(clients) != "none" {
+	if c.HTTP.Off || c.HTTP.Users != nil || c.HTTP.TLS != nil || c.Authorization.On || !c.Console.Actions || c.AuthenticatesClients() {
 		l.token = rand.Text()
 	}
 }
