@@ -6,7 +6,9 @@ import (
 	"testing"
 )
 
-// The first upgrade enables HTTPS. The second one runs the hooks of pods that already use it.
+const httpProtocol = `config.tidemark\.http\.security\.protocol=`
+
+// The first upgrade returns to the default, which is HTTPS. The second one runs the hooks of pods that already use it.
 func TestAdminAPIOverHTTPS(t *testing.T) {
 	if !confined(t) {
 		return
@@ -14,7 +16,7 @@ func TestAdminAPIOverHTTPS(t *testing.T) {
 	r := newRelease(t)
 	r.createSecrets()
 	r.run("kubectl create secret generic scraper --from-literal username=prometheus --from-literal password=scrape")
-	r.install("/lab/chart", secured+",http.secretName=scraper")
+	r.install("/lab/chart", secured+",http.secretName=scraper,"+httpProtocol+"PLAINTEXT")
 	const warning = "accepts passwords over plain HTTP"
 	r.shows("kubectl logs tidemark-0 -c tidemark", warning)
 	r.run(tidemark("topics create orders --partitions 3"))
@@ -22,7 +24,7 @@ func TestAdminAPIOverHTTPS(t *testing.T) {
 	produce.Stdin = strings.NewReader("before the upgrades\n")
 	mustRun(t, produce)
 
-	for _, flags := range []string{"--set http.tls=true", newSetting} {
+	for _, flags := range []string{"--set " + httpProtocol + "null", newSetting} {
 		r.apply(flags)
 		for id := range 3 {
 			r.wantHTTPS(fmt.Sprint("tidemark-", id))

@@ -176,8 +176,8 @@ func (r release) checkServiceMonitor() {
 		Spec struct {
 			Selector  struct{ MatchLabels map[string]string }
 			Endpoints []struct {
-				Port, Path string
-				BasicAuth  struct{ Username, Password key }
+				Scheme, Port, Path string
+				BasicAuth          struct{ Username, Password key }
 			}
 		}
 	}
@@ -199,11 +199,12 @@ func (r release) checkServiceMonitor() {
 	endpoint, url := monitor.Spec.Endpoints[0], ""
 	for _, p := range services.Items[0].Spec.Ports {
 		if p.Name == endpoint.Port {
-			url = r.url(1, r.container("tidemark-0"), p.TargetPort) + endpoint.Path
+			url = r.url(1, r.container("tidemark-0"), endpoint.Scheme, p.TargetPort) + endpoint.Path
 		}
 	}
-	if endpoint.BasicAuth.Username != (key{"viewer", "username"}) || endpoint.BasicAuth.Password != (key{"viewer", "password"}) {
-		r.t.Errorf("credentials: %+v", endpoint.BasicAuth)
+	if endpoint.Scheme != "https" || endpoint.BasicAuth.Username != (key{"viewer", "username"}) ||
+		endpoint.BasicAuth.Password != (key{"viewer", "password"}) {
+		r.t.Errorf("scheme and credentials: %+v", endpoint)
 	}
 	if err := ready(strings.Replace(url, "://", "://viewer:p%40ss%2Fword@", 1)); err != nil || ready(url) == nil {
 		r.t.Errorf("scraping %s: %v with the password, %v without", url, err, ready(url))
@@ -240,7 +241,7 @@ func (r release) checkRejectedValues() {
 	}
 }
 
-// An upgrade keeps a release's HTTP authorization, and the password that its pods and Prometheus share.
+// An upgrade enables HTTP authorization unless the values disable it, and keeps the password that its pods and Prometheus share.
 func TestChartKeepsHTTPAuthorization(t *testing.T) {
 	r, ok := newRelease(t)
 	if !ok {
@@ -265,7 +266,7 @@ func TestChartKeepsHTTPAuthorization(t *testing.T) {
 		t.Error("an upgrade changed the password")
 	}
 	apply(",http.authorization=false", false)
-	apply("", false)
+	apply("", true)
 }
 
 // The other security protocols work too, and a reinstalled release finds its data.

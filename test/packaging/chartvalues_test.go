@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -59,6 +60,13 @@ func TestChartValues(t *testing.T) {
 		{"{config: {tidemark.http.ssl.client.auth: required}, " + https + "}", "would fail the probes", true},
 		{"{config: {tidemark.http.security.protocol: SSL}, tls: {secretName: s}}", "{path: /livez, port: http, scheme: HTTPS}", false},
 		{"tls: {secretName: s}", "{path: /readyz, port: http}", false},
+		{"{tls: {secretName: s}, sasl: {secretName: s}}", "tidemark.http.security.protocol=SSL\n", false},
+		{"{tls: {secretName: s}, http: {secretName: s}}", "{path: /readyz, port: http, scheme: HTTPS}", false},
+		{"{tls: {secretName: s}, serviceMonitor: {enabled: true}}", "scheme: https", false},
+		{"{tls: {secretName: s}, sasl: {secretName: s}, config: {tidemark.http.security.protocol: PLAINTEXT}}",
+			"{path: /readyz, port: http}", false},
+		{"sasl: {secretName: s}", "{path: /readyz, port: http}", false},
+		{"http: {authorization: false}", "tidemark.http.authorization.enable=false\n", false},
 		{"hold: [0, 2]", `hold: "0 2"`, false},
 		{"hold: [3]", "no pod has the node ID 3", true},
 		{"image: {tag: custom}", `["/usr/bin/tidemark","can-stop","self",`, false},
@@ -76,6 +84,42 @@ func TestChartValues(t *testing.T) {
 	} {
 		if out, err := render(t, tt.values); (err != nil) != tt.rejected || !strings.Contains(out, tt.want) {
 			t.Errorf("%s: %v, and no %q in %.300s", tt.values, err, tt.want, out)
+		}
+	}
+}
+
+func TestChartUpgradeAppliesACLsToHTTP(t *testing.T) {
+	level.Long(t)
+	if out, err := render(t, "http: {authorization: null}", "--is-upgrade"); !strings.Contains(out, "http.authorization.enable=true\n") {
+		t.Errorf("%v\n%.3000s", err, out)
+	}
+}
+
+func TestChartRejectsSecretsInConfig(t *testing.T) {
+	level.Long(t)
+	const jaas, module = "listener.name.client.plain.sasl.jaas.config: ", "a.PlainLoginModule required"
+	cases := map[string]string{ // the advice, or "" if the setting is accepted
+		jaas + module + ` user_alice="hunter2";`:                 "KAFKA_LISTENER_NAME_CLIENT_PLAIN_SASL_JAAS_CONFIG",
+		jaas + module + ` username="a" password=hunter2;`:        "Secret",
+		jaas + module + ` username="a" password="${env:PW}";`:    "",
+		jaas + module + `;`:                                      "",
+		"tidemark.http.users: a:hunter2":                         "http.secretName",
+		"tidemark.http.users: a:${env:A},b:${env:B}":             "",
+		"ssl.keystore.key: hunter2":                              "tls.secretName",
+		"ssl.key.password: ${dir:/etc/keys:password}":            "",
+		"tidemark.schema.registry.url: https://a:hunter2@h:8081": "Secret",
+		"tidemark.schema.registry.url: https://h:8081/a@b":       "",
+	}
+	public := regexp.MustCompile(`certificate|access\.key\.id`)
+	for line := range strings.Lines(read(t, "internal/configdef/broker.tsv")) {
+		if name, rest, _ := strings.Cut(line, "\t"); strings.HasPrefix(rest, "password\t") && !public.MatchString(name) {
+			cases[name+": a:password=hunter2"] = "Secret"
+		}
+	}
+	for setting, advice := range cases {
+		out, err := render(t, "config:\n  "+setting)
+		if (err != nil) != (advice != "") || !strings.Contains(out, advice) || strings.Contains(out, "hunter2") {
+			t.Errorf("%s: %v, want %q in %.300s", setting, err, advice, out)
 		}
 	}
 }

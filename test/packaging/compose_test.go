@@ -1,6 +1,7 @@
 package packaging
 
 import (
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"net"
@@ -213,7 +214,9 @@ func TestComposeEnvironmentStartsACluster(t *testing.T) {
 }
 
 func ready(url string) error {
-	resp, err := http.Get(url)
+	// Like a kubelet's probe, it does not verify the certificate.
+	prober := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
+	resp, err := prober.Get(url)
 	if err != nil {
 		return err
 	}

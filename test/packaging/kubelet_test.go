@@ -1,11 +1,13 @@
 package packaging
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -149,7 +151,7 @@ func (k *kubelet) runContainer(ctx context.Context, p pod, s *sandbox) error {
 func (k *kubelet) report(p pod, s *sandbox, reported *string) error {
 	status := "True"
 	for _, probe := range []podProbe{s.StartupProbe, s.LivenessProbe, s.ReadinessProbe} {
-		if ready(k.url(p.host(), s, probe.HTTPGet.Port)+probe.HTTPGet.Path) != nil {
+		if ready(k.url(p.host(), s, probe.HTTPGet.Scheme, probe.HTTPGet.Port)+probe.HTTPGet.Path) != nil {
 			status = "False"
 		}
 	}
@@ -163,10 +165,10 @@ func (k *kubelet) report(p pod, s *sandbox, reported *string) error {
 }
 
 // url is the HTTP address of a container's named port.
-func (k *kubelet) url(host int, s *sandbox, port string) string {
+func (k *kubelet) url(host int, s *sandbox, scheme, port string) string {
 	for _, p := range s.Ports {
 		if p.Name == port {
-			return fmt.Sprintf("http://%s:%d", k.hosts.Addr(host), p.ContainerPort)
+			return fmt.Sprintf("%s://%s:%d", strings.ToLower(cmp.Or(scheme, "http")), k.hosts.Addr(host), p.ContainerPort)
 		}
 	}
 	return ""

@@ -48,7 +48,9 @@ type podContainer struct {
 	}
 }
 
-type podProbe struct{ HTTPGet struct{ Path, Port string } }
+type podProbe struct {
+	HTTPGet struct{ Scheme, Path, Port string }
+}
 
 type podVolume struct {
 	Name                  string

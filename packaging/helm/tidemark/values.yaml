@@ -43,6 +43,7 @@ upgrade:
 
 # Settings for server.properties, such as log.retention.hours: 72. A change restarts the pods.
 # Quote a value that YAML would change: 010, on, off, or a number of more than 15 digits.
+# Passwords are rejected: pass them from a secret, as KAFKA_... variables in extraEnv.
 config: {}
 
 external:
@@ -116,12 +117,12 @@ sasl:
   superUsers: []
 
 http:
-  # Serves the admin API, metrics and web console over HTTPS, with the certificate in tls.secretName.
-  # If you enable this later, also update your ingress and any scraper besides the ServiceMonitor.
+  # Serves the admin API, metrics and web console over HTTPS, with the certificate in tls.secretName. With that
+  # certificate, HTTPS is also on whenever the admin API takes passwords, as with SASL. For plain HTTP behind
+  # a service mesh, set tidemark.http.security.protocol: PLAINTEXT in config.
   tls: false
-  # Applies the Kafka listeners' authentication and ACLs to the admin API and metrics. If it is null,
-  # an installation enables it and an upgrade keeps what the release had.
-  authorization: null
+  # Applies the Kafka listeners' authentication and ACLs to the admin API and metrics.
+  authorization: true
   # A secret with a username and password for the admin API, metrics and web console. With
   # authorization, this user may read the metrics and needs ACLs for the rest. Without this secret, the
   # ServiceMonitor uses the generated secret tidemark-metrics. The password has the limits of sasl.secretName.

@@ -32,19 +32,18 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end -}}
 {{- end }}
 
-{{/* "true", or empty. Unless the values decide, an installation enables it and an upgrade keeps what the release had. */}}
+{{/* "true", or empty. With --reuse-values, a release of an older chart has null. */}}
 {{- define "tidemark.httpAuthorization" -}}
-{{- $enabled := .Values.http.authorization }}
-{{- if not (kindIs "bool" $enabled) }}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "tidemark.name" .) }}
-{{- $enabled = or .Release.IsInstall (eq (dig "metadata" "annotations" "tidemark/httpAuthorization" "" $installed) "true") }}
-{{- end }}
-{{- if $enabled }}true{{ end }}
+{{- if ne (toString .Values.http.authorization) "false" }}true{{ end }}
 {{- end }}
 
-{{/* "true" if the admin API uses HTTPS, or empty. The node's own setting in config works like http.tls. */}}
+{{/* "true" if the admin API uses HTTPS, or empty. With a certificate it takes no password in plain text, unless config says so. */}}
 {{- define "tidemark.https" -}}
-{{- if or .Values.http.tls (eq (get (.Values.config | default dict) "tidemark.http.security.protocol" | toString | upper) "SSL") }}true{{ end }}
+{{- $config := .Values.config | default dict }}
+{{- $protocol := get $config "tidemark.http.security.protocol" | default "" | toString | upper }}
+{{- $externalSASL := and (include "tidemark.external" .) (hasPrefix "SASL" (include "tidemark.externalProtocol" .)) }}
+{{- $passwords := or .Values.sasl.secretName $externalSASL (include "tidemark.scraperSecret" .) (get $config "tidemark.http.users") (get $config "tidemark.http.metrics.users") }}
+{{- if or .Values.http.tls (eq $protocol "SSL") (and .Values.tls.secretName $passwords (not $protocol)) }}true{{ end }}
 {{- end }}
 
 {{/* "true" if the ServiceMonitor needs credentials and the values name none. */}}
@@ -213,6 +212,7 @@ resources: {{- toYaml .pool.resources | nindent 2 }}
 {{- fail (printf "config: %s is managed by the chart; remove it" .) }}
 {{- end }}
 {{- end }}
+{{- include "tidemark.rejectSecrets" . }}
 {{- with $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "tidemark.name" .) }}
 {{- range $key, $now := dict "dedicatedControllers" (toString $dedicated) "controllers" (toString $controllers) "clusterId" (include "tidemark.clusterId" $) "protocol" (include "tidemark.protocol" $) }}
 {{- $was := get $installed.metadata.annotations (printf "tidemark/%s" $key) | default "false" }}

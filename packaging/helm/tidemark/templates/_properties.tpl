@@ -42,8 +42,9 @@ tidemark.http.allowed.hosts={{ concat $hosts .Values.http.allowedHosts | join ",
 {{- if .Values.http.secretName }}
 tidemark.http.users=${dir:/etc/tidemark/http:username}:${dir:/etc/tidemark/http:password}
 {{- end }}
+{{- /* Images up to 0.7 have another default. */}}
+tidemark.http.authorization.enable={{ include "tidemark.httpAuthorization" . | default "false" }}
 {{- if include "tidemark.httpAuthorization" . }}
-tidemark.http.authorization.enable=true
 {{- if include "tidemark.scraperSecret" . }}
 tidemark.http.metrics.users=${dir:/etc/tidemark/http:username}:${dir:/etc/tidemark/http:password}
 {{- end }}

@@ -9,6 +9,7 @@ metadata:
     tidemark/controllers: {{ int .Values.controllers | quote }}
     tidemark/clusterId: {{ include "tidemark.clusterId" . | quote }}
     tidemark/protocol: {{ include "tidemark.protocol" . }}
+    {{- /* Without this, a downgrade to the chart of 0.7 would turn HTTP authorization off. */}}
     tidemark/httpAuthorization: {{ include "tidemark.httpAuthorization" . | default "false" | quote }}
     tidemark/dedicatedControllers: {{ (.Values.dedicatedControllers).enabled | default false | quote }}
 data:
