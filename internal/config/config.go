@@ -22,6 +22,7 @@ import (
 	"tidemark/internal/quorum"
 	"tidemark/internal/quota"
 	"tidemark/internal/server"
+	"tidemark/internal/setting"
 )
 
 // Config is everything that one node needs to know before it starts.
@@ -316,6 +317,13 @@ func (c *Config) AllDirs() []string {
 		dirs = append(dirs, c.MetadataDir)
 	}
 	return dirs
+}
+
+// IsTemporaryDefault reports whether dir is the built-in log directory, which is below /tmp, and no setting has chosen it.
+func (c *Config) IsTemporaryDefault(dir string) bool {
+	chosen := func(name string) bool { return len(setting.Members(c.Settings[name].Value)) > 0 }
+	return !chosen("log.dirs") && !chosen("log.dir") && slices.Contains(c.LogDirs, dir) &&
+		filepath.Clean(c.Settings["metadata.log.dir"].Value) != dir
 }
 
 // ListenerFor finds a listener by name, in any case.

@@ -186,6 +186,9 @@ func unformatted(o FormatOptions) (todo, lines []string, err error) {
 		switch {
 		case err != nil:
 			return nil, lines, err
+		case !ok && o.Config.IsTemporaryDefault(dir):
+			return nil, lines, fmt.Errorf("log.dirs is not set, and the system can delete the default directory %s; "+
+				"set log.dirs to a directory on persistent storage", dir)
 		case !ok:
 			todo = append(todo, dir)
 		case m.ClusterID != o.ClusterID && m.ClusterID != "":
