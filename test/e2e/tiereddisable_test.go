@@ -70,7 +70,7 @@ func TestDowngradeDuringDisablingLosesNothing(t *testing.T) {
 	r.consume(0)
 
 	switchRelease(c, cluster.Binary(t), func() {})
-	r.run("tiered", "disable", r.name, "--yes", "--wait", "--timeout", "3m")
+	r.run("tiered", "disable", r.name, "--delete-remote", "--yes", "--wait", "--timeout", "3m")
 	awaitEmptyStore(t, dir)
 	r.elect(3, 1, 2)
 	r.consume(0)
@@ -114,7 +114,7 @@ func TestDisablingAsksOnATerminal(t *testing.T) {
 	r := evictedTopic(t, tieredDirCluster(t, 1, t.TempDir()))
 	r.set("remote.log.delete.on.disable=true")
 	for _, line := range []string{"topics alter orders --unset-config remote.storage.enable",
-		"config set --topic orders remote.storage.enable=false", "tiered disable orders"} {
+		"config set --topic orders remote.storage.enable=false", "tiered disable orders --delete-remote"} {
 		out, err := cluster.RunOnTerminal(t, "n\n", strings.Fields(line+" --bootstrap-server "+r.c.Bootstrap())...)
 		if err == nil || !strings.Contains(out, "loses offsets 0 to") || !strings.Contains(out, "delete its objects?") {
 			t.Fatalf("%s: %v\n%s", line, err, out)
@@ -158,7 +158,7 @@ func TestStaleLeaderDoesNotPurgeATopicThatIsTieredAgain(t *testing.T) {
 	r.produce(350)
 	r.awaitLocalStart(stale, 250)
 	(&remoteStoreTopic{t: t, c: c, name: tier.MetadataTopic}).elect(2, 3, 1)
-	r.run("tiered", "disable", r.name, "--copy-back", "--yes", "--wait")
+	r.run("tiered", "disable", r.name, "--yes", "--wait")
 	awaitEmptyStore(t, dir)
 
 	stale.Expect(cluster.CutOff)

@@ -101,7 +101,7 @@ func TestRemovedObjectsAreReportedAndBlockACopyBack(t *testing.T) {
 	awaitTierFinding(t, c, explain.CodeTierDisabling, "an object is missing")
 	r.run("config", "set", "--topic", r.name, "remote.storage.enable=true")
 	wait.Until(t, remoteStorePatience, "the copy back to be cancelled", func() bool {
-		return strings.Contains(r.run("tiered", "disable", r.name, "--dry-run"), "loses offsets")
+		return strings.Contains(r.run("tiered", "disable", r.name, "--delete-remote", "--dry-run"), "loses offsets")
 	})
 	r.run("tiered", "disable", r.name, "--copy-back", "--yes")
 	awaitTierFinding(t, c, explain.CodeTierDisabling, "an object is missing")

@@ -21,17 +21,17 @@ import (
 	"tidemark/internal/ops"
 )
 
-const disableHelp = `Disable tiered storage for a topic and delete its objects. Each partition keeps
-the records on its leader's disk, or all records with --copy-back. The plan
-names the offsets that are lost.
+const disableHelp = `Disable tiered storage for a topic and delete its objects. The brokers first
+copy all remote records to their disks. With --delete-remote, each partition keeps
+only the records on its leader's disk, and the plan names the offsets that are lost.
 
 The brokers continue in the background, and keep the objects until every replica
 has its records. Repeat the command with --wait to see the progress.`
 
 // disabling is one run of tiered disable.
 type disabling struct {
-	topic           string
-	copyBack, force bool
+	topic               string
+	deleteRemote, force bool
 
 	total int64 // the most bytes that were seen left to copy
 	began bool  // a broker has reported the request
@@ -43,17 +43,18 @@ func newDisable(env command.Env) *cobra.Command {
 	var waiting change.WaitFlags
 	var d disabling
 	c := &cobra.Command{Use: "disable TOPIC", Short: "Disable tiered storage for a topic", Args: flags.ExactArgs(1, "a topic"),
-		Long: disableHelp, Example: "  tidemark tiered disable orders --copy-back --dry-run"}
+		Long: disableHelp, Example: "  tidemark tiered disable orders --dry-run"}
 	f.Add(c)
 	ch.Add(c)
 	waiting.Add(c, "the brokers no longer use the store")
-	c.Flags().BoolVar(&d.copyBack, "copy-back", false, "first copy all remote records to the brokers' disks")
+	copyBack := c.Flags().Bool("copy-back", true, "first copy all remote records to the brokers' disks")
+	c.Flags().BoolVar(&d.deleteRemote, "delete-remote", false, "delete the records that are only in the store")
 	c.Flags().BoolVar(&d.force, "force", false, "stop waiting for the replicas, and lose the records that they have not copied")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if d.copyBack && d.force {
-			return command.Usagef("--copy-back and --force exclude each other")
+		if cmd.Flags().Changed("copy-back") && *copyBack && (d.force || d.deleteRemote) {
+			return command.Usagef("--copy-back excludes --delete-remote and --force")
 		}
-		d.topic = args[0]
+		d.topic, d.deleteRemote = args[0], d.deleteRemote || !*copyBack
 		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
 			p, err := d.plan(ctx, env, admin)
 			if err != nil {
@@ -93,7 +94,7 @@ func (d *disabling) plan(ctx context.Context, env command.Env, admin *ops.Admin)
 		return change.Plan{}, fmt.Errorf("topic %q is not waiting for a replica; run the command without --force", d.topic)
 	case d.force:
 		values[metadata.TierDisablingConfig] = nil
-	case d.copyBack:
+	case !d.deleteRemote:
 		values[metadata.TierDisablingConfig] = new(metadata.CopyBack)
 	}
 	configs, err := admin.PlanConfigs(ctx, ops.TopicConfigs(d.topic), values)
@@ -121,7 +122,7 @@ func (d *disabling) plan(ctx context.Context, env command.Env, admin *ops.Admin)
 				part.Partition)
 		}
 	}
-	if d.copyBack {
+	if !d.deleteRemote && !d.force {
 		return p, checkSpace(states)
 	}
 	return p, nil
@@ -137,7 +138,8 @@ func checkSpace(states ops.TierStates) error {
 		for _, r := range states[id].Replicas {
 			if needed[r.Dir] > r.Usable {
 				return fmt.Errorf("broker %d needs %s in the log directory of partition %d, but has only %s to spare; add space, "+
-					"move replicas or delete old records", id, output.KnownSize(needed[r.Dir]), r.Partition, output.KnownSize(r.Usable))
+					"move replicas, delete old records, or use --delete-remote", id, output.KnownSize(needed[r.Dir]), r.Partition,
+					output.KnownSize(r.Usable))
 			}
 		}
 	}

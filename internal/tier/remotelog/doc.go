@@ -58,7 +58,7 @@
 // objects.
 //
 //   - Kafka's configs: remote.storage.enable=false with remote.log.delete.on.disable=true disables tiering like tiered disable
-//     without --copy-back. DescribeConfigs returns false immediately, but the topic stays tiered until every replica has its
+//     --delete-remote. DescribeConfigs returns false immediately, but the topic stays tiered until every replica has its
 //     records.
 //   - Downloads stay within remote.log.manager.fetch.max.bytes.per.second, and leave 5 % of the disk free, or 16 GiB if that
 //     is less. A new replica waits until its leader has finished.
