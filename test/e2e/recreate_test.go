@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"tidemark/internal/explain"
 	"tidemark/test/cluster"
 	"tidemark/test/wait"
@@ -14,10 +16,19 @@ import (
 func TestRecreateUnblocksADecommission(t *testing.T) {
 	o := growingCluster(t, cluster.Options{Nodes: 5, Settings: quick})
 	c, four, five := o.c, o.c.Node(4), o.c.Node(5)
+	admin := kadm.NewClient(cluster.Client(t, c.Bootstrap()))
+	wait.For(t, healed, func() error { // creates __consumer_offsets on the brokers that survive
+		_, err := admin.FetchOffsets(t.Context(), "billing")
+		return err
+	})
 	o.start(4, 5)
 	cluster.CreateAssigned(t, c.Bootstrap(), "orders", 4, 5)
 	cluster.CreateAssigned(t, c.Bootstrap(), "spared", 5)
 	appendNumbers(t, c, 0, 20)
+	consumed := kadm.Offsets{}
+	consumed.AddOffset("orders", 0, 20, -1)
+	consumed.AddOffset("spared", 0, 7, -1)
+	wait.For(t, healed, func() error { return admin.CommitAllOffsets(t.Context(), "billing", consumed) })
 	o.run("partitions recreate --destroyed-brokers 4,5 --yes", "No offline partition")
 	four.Kill()
 	five.Kill()
@@ -38,7 +49,11 @@ func TestRecreateUnblocksADecommission(t *testing.T) {
 	o.fails("", "partitions recreate --destroyed-brokers 4,5 --topic order --yes", "Unable to find partition order-0")
 	o.fails("", "partitions recreate --destroyed-brokers 4,5", "confirm with --yes")
 	o.run("partitions recreate --destroyed-brokers 4,5 --dry-run", `orders-0 +4,5 +[1-3],[1-3] +all records are lost`, "spared-0")
-	o.run("partitions recreate --destroyed-brokers 4,5 --topic orders --yes", "Recreated 1 partition")
+	o.run("partitions recreate --destroyed-brokers 4,5 --topic orders --yes", "Recreated 1 partition", "restart at offset 0.*billing")
+	committed, err := admin.FetchOffsets(t.Context(), "billing")
+	if err != nil || committed["orders"][0].At != 0 || committed["spared"][0].At != 7 {
+		t.Errorf("committed offsets: %v, %v", committed, err)
+	}
 
 	appendNumbers(t, c, 0, 3)
 	wantNumbers(t, c, 3)

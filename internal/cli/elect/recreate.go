@@ -1,10 +1,12 @@
 package elect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +17,9 @@ import (
 	"tidemark/internal/cli/output"
 	"tidemark/internal/controller"
 	"tidemark/internal/group"
+	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
+	"tidemark/internal/model"
 	"tidemark/internal/ops"
 )
 
@@ -26,11 +30,15 @@ func NewRecreate(env command.Env) *cobra.Command {
 	var req controller.RecreatePartitions
 	var brokers []string
 	var partition int32
+	var allowSkip bool
 	c := &cobra.Command{Use: "recreate --destroyed-brokers ID,...",
 		Short: "Restart partitions empty after losing all replicas",
 		Long: `Recreate offline partitions on other brokers, empty and starting at offset 0.
 All their records are lost. The controller accepts only partitions whose
 replicas are all on the listed brokers, and none that a running broker holds.
+
+The command first lowers the consumer groups' offsets in these partitions to 0, so
+that the groups skip no new record. Stop their consumers before you run it.
 
 If any replica survives, use tidemark elect --unclean instead.`,
 		Example: "  tidemark partitions recreate --destroyed-brokers 4,5 --dry-run", Args: flags.NoArgs}
@@ -39,6 +47,7 @@ If any replica survives, use tidemark elect --unclean instead.`,
 	c.Flags().StringSliceVar(&brokers, "destroyed-brokers", nil, "`IDs` of the brokers whose disks are permanently lost")
 	c.Flags().StringVar(&req.Topic, "topic", "", "only this topic")
 	c.Flags().Int32Var(&partition, "partition", 0, "only this partition of --topic")
+	c.Flags().BoolVar(&allowSkip, "allow-loss", false, "continue if a group's offsets cannot be lowered; that group can skip new records")
 	flags.NonEmpty(c, "topic")
 	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if len(brokers) == 0 {
@@ -53,7 +62,7 @@ If any replica survives, use tidemark elect --unclean instead.`,
 			}
 		}
 		return f.WithAdmin(cmd.Context(), env, func(ctx context.Context, admin *ops.Admin) error {
-			p, err := planRecreation(ctx, env, admin, req)
+			p, err := planRecreation(ctx, env, admin, req, allowSkip)
 			if err != nil {
 				return err
 			}
@@ -63,7 +72,8 @@ If any replica survives, use tidemark elect --unclean instead.`,
 	return c
 }
 
-func planRecreation(ctx context.Context, env command.Env, admin *ops.Admin, req controller.RecreatePartitions) (change.Plan, error) {
+func planRecreation(ctx context.Context, env command.Env, admin *ops.Admin, req controller.RecreatePartitions, allowSkip bool) (
+	change.Plan, error) {
 	plan, err := admin.RecreatePartitions(ctx, req)
 	switch {
 	case err != nil:
@@ -83,16 +93,48 @@ func planRecreation(ctx context.Context, env command.Env, admin *ops.Admin, req 
 	}
 	warnOfTieredTopics(ctx, env, admin, topics)
 	count := output.Count(len(plan.Recreate), "partition")
-	return change.Plan{JSON: plan,
-		Print:    func(w io.Writer) error { return printRecreation(w, plan) },
+	shown := &recreation{RecreatePartitionsResponse: plan}
+	if err := shown.lowerGroups(ctx, admin, true); err != nil {
+		env.Warnf("%v", err)
+	}
+	return change.Plan{JSON: shown,
+		Print:    func(w io.Writer) error { return printRecreation(w, shown) },
 		Question: "Recreate " + count + " empty and lose all records in them?",
 		Apply: func() error {
+			// First, because producers can write as soon as the partitions are online.
+			if err := shown.lowerGroups(ctx, admin, false); err != nil && !allowSkip {
+				return fmt.Errorf("nothing was recreated: %w; run the command again, or add --allow-loss", err)
+			}
 			req.Confirmed = plan.Recreate
 			_, err := admin.RecreatePartitions(ctx, req)
 			return err
 		},
-		Done: "Recreated " + count + "; all earlier records are lost. Offsets restart at 0, so reset the consumer groups " +
-			"of these partitions with tidemark groups reset-offsets before producers resume."}, nil
+		Done: "Recreated " + count + "; all earlier records are lost. Offsets restart at 0."}, nil
+}
+
+// recreation is the controller's plan with its effect on consumer groups. Share groups follow a recreation by themselves.
+type recreation struct {
+	*controller.RecreatePartitionsResponse
+	Rewound []string `json:"rewoundGroups"`
+}
+
+func (r *recreation) lowerGroups(ctx context.Context, admin *ops.Admin, dryRun bool) error {
+	ends := ops.Offsets{}
+	for _, p := range r.Recreate {
+		ends[model.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = 0
+	}
+	groups, listErr := admin.GroupListing(ctx)
+	groups = slices.DeleteFunc(groups, func(g ops.GroupSummary) bool { return g.Type == ops.ShareType })
+	rewound, active, err := admin.CapListed(ctx, groups, ends, dryRun)
+	r.Rewound = append([]string{}, rewound...)
+	if err = cmp.Or(listErr, err); err != nil {
+		return fmt.Errorf("cannot lower the offsets of all groups, which can then skip new records: %w", err)
+	}
+	if len(active) > 0 {
+		return fmt.Errorf("these groups have members, and would skip new records; stop their consumers: %s",
+			legible.Line(strings.Join(active, ", ")))
+	}
+	return nil
 }
 
 func recreationWarnings(plan *controller.RecreatePartitionsResponse) (warnings []string) {
@@ -116,7 +158,7 @@ func recreationWarnings(plan *controller.RecreatePartitionsResponse) (warnings [
 	return warnings
 }
 
-func printRecreation(w io.Writer, plan *controller.RecreatePartitionsResponse) error {
+func printRecreation(w io.Writer, plan *recreation) error {
 	var rows [][]string
 	for _, x := range slices.Concat(plan.Recreate, plan.Kept) {
 		to, result := output.IDs(x.To), "all records are lost"
@@ -125,5 +167,9 @@ func printRecreation(w io.Writer, plan *controller.RecreatePartitionsResponse) e
 		}
 		rows = append(rows, []string{fmt.Sprintf("%s-%d", x.Topic, x.Partition), output.IDs(x.From), to, result})
 	}
-	return output.Table(w, []string{"PARTITION", "REPLICAS", "NEW-REPLICAS", "RESULT"}, rows)
+	err := output.Table(w, []string{"PARTITION", "REPLICAS", "NEW-REPLICAS", "RESULT"}, rows)
+	if err == nil && len(plan.Rewound) > 0 {
+		_, err = fmt.Fprintf(w, "Groups that restart at offset 0 in these partitions: %s\n", legible.Line(strings.Join(plan.Rewound, ", ")))
+	}
+	return err
 }
