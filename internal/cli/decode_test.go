@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"tidemark/internal/cli/jsonrecord"
 	"tidemark/test/fakeregistry"
@@ -164,31 +163,4 @@ func TestConsumeDecodesCommittedOffsets(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-func TestProduceWarnsAboutExpiredTimestamps(t *testing.T) {
-	n := shared(t)
-	lines := fmt.Sprintf(`{"value":"new"}`+"\n"+`{"partition":0,"offset":9,"ts":%d,"payload":"old"}`, time.Now().AddDate(0, 0,
-		-8).UnixMilli())
-	for i, tt := range []struct {
-		config string
-		warns  bool
-	}{{"", true}, {"retention.ms=3600000", true}, {"retention.ms=-1", false}, {"retention.ms=30d", false},
-		{"message.timestamp.type=LogAppendTime", false}} {
-		topic := fmt.Sprint("aged-", i)
-		if tt.config != "" { // otherwise produce creates it
-			n.must(t, "", "topics", "create", topic, "--config", tt.config)
-			wait.For(t, patience, func() error {
-				if _, out, errs := n.client(t, "", "config", "get", "--topic", topic); !strings.Contains(out, "DYNAMIC_TOPIC_CONFIG") {
-					return fmt.Errorf("%s%s", out, errs)
-				}
-				return nil
-			})
-		}
-		code, _, errs := n.client(t, lines, "produce", topic, "--json")
-		if warned := strings.Contains(errs, "line 2: the timestamp") && strings.Contains(errs, "retention.ms"); code != 0 ||
-			warned != tt.warns {
-			t.Errorf("%q: exit code %d, %s", tt.config, code, errs)
-		}
-	}
 }

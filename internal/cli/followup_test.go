@@ -41,8 +41,6 @@ func TestFollowUpCommandsKeepTheConnection(t *testing.T) {
 	}
 	n.await(t, "config get --topic=-copy retention.ms", "86400000")
 
-	followUp(`{"value":"old","timestamp":1000}`+"\n", "produce kept --json",
-		"tidemark topics alter --config retention.ms=-1"+connection+" -- kept")
 	followUp("", "kubernetes can-remove 1", "tidemark brokers decommission 1 --yes --wait"+connection)
 	followUp("", "rebalance --cancel --yes", "tidemark reassign cancel"+connection)
 	followUp("", "mirrors describe never-created", "tidemark mirrors list"+connection)

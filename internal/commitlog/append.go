@@ -117,6 +117,9 @@ func (l *Log) write(cfg *Config, r *run) error {
 	}
 	defer h.release()
 	size := s.size()
+	if size == 0 {
+		s.beganExpired = cfg.expiredAt(r.maxTimestamp, l.now().UnixMilli())
+	}
 	if !s.appended {
 		s.appended = true
 		s.wroteBack(size)
@@ -229,16 +232,6 @@ func (l *Log) maybeRoll(cfg *Config, r *run, snapshot bool) (bool, error) {
 // of the next batch. Within one segment, recovery and the verification of uploads would take that for corruption.
 func (l *Log) epochMayDecrease() bool {
 	return len(l.epochs.entries()) == 0 && l.End() == l.Start()
-}
-
-// tooOld compares the incoming batch's time with that of the segment's first
-// batch; without timestamps, the clock with the file's creation.
-func (l *Log) tooOld(cfg *Config, s *segment, incoming int64) bool {
-	age := cfg.rollAge(l.Dir(), s.base)
-	if s.firstTS >= 0 {
-		return incoming-s.firstTS > age.Milliseconds()
-	}
-	return l.now().Sub(s.created) > age
 }
 
 // Roll closes the active segment unless it is empty.

@@ -14,7 +14,7 @@ import (
 type Closed struct {
 	Base, End    model.Offset // End is the next segment's base offset
 	Size         int64
-	MaxTimestamp int64 // ms; the file's modification time if no record has a timestamp
+	MaxTimestamp int64 // ms; the file's modification time if no record has a timestamp, or if the segment is backdated
 
 	OffsetIndex, TimeIndex []byte
 	TxnIndex               []byte       // nil if the segment has no aborted transaction
@@ -86,7 +86,9 @@ func (l *Log) openClosed(from, limit model.Offset, rebuild ProducersAt) (*Closed
 	c.Epochs = slices.DeleteFunc(slices.Clone(l.Epochs()), func(e EpochEntry) bool { return e.Start >= c.End })
 	var aborted []AbortedTxn
 	var errs [6]error
-	c.MaxTimestamp, errs[0] = s.newest()
+	if c.MaxTimestamp, errs[0] = s.newest(); errs[0] == nil { // the store has no other field to expire it by
+		c.MaxTimestamp, errs[0] = l.ageOrigin(s, c.MaxTimestamp)
+	}
 	c.OffsetIndex, errs[1] = l.readFile(s.base, indexSuffix)
 	c.TimeIndex, errs[2] = l.readFile(s.base, timeSuffix)
 	aborted, errs[3] = s.readAborted()

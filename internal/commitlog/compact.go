@@ -343,7 +343,7 @@ func (c *compaction) report() {
 }
 
 // group takes the first segments that fit into one: by bytes, by the size of
-// their indexes, and by the span of their offsets.
+// their indexes, and by the span of their offsets. Backdated segments do not join others, by whose timestamps they would age.
 func (c *compaction) group(v []*segment) (group, rest []*segment, err error) {
 	cfg := c.l.config.Load()
 	var bytes, places, stamps int64
@@ -358,7 +358,7 @@ func (c *compaction) group(v []*segment) (group, rest []*segment, err error) {
 		}
 		limit := int64(cfg.IndexMaxBytes)
 		if i > 0 && (bytes+s.size() > cfg.SegmentBytes || places+p > limit || stamps+t > limit ||
-			upper-1-v[0].base > math.MaxInt32) {
+			upper-1-v[0].base > math.MaxInt32 || c.l.isBackdated(s) != c.l.isBackdated(v[0])) {
 			return v[:i], v[i:], nil
 		}
 		bytes, places, stamps = bytes+s.size(), places+p, stamps+t

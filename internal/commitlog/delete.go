@@ -15,6 +15,7 @@ import (
 type pendingDelete struct {
 	name string // without the directory, which may be renamed meanwhile
 	due  time.Time
+	size int64 // 0 for an index
 }
 
 func removeIfThere(fsys vfs.FS, name string) error {
@@ -44,6 +45,9 @@ func (l *Log) deleteSegment(s *segment) error {
 // removeLater leaves files to RemoveDeleted. The caller holds mu.
 func (l *Log) removeLater(gone []pendingDelete) {
 	l.mu.pending = append(l.mu.pending, gone...)
+	for _, p := range gone {
+		l.deletedBytes.Add(p.size)
+	}
 	l.removes.Store(len(l.mu.pending) > 0)
 	l.announceUpkeep()
 }
@@ -62,7 +66,10 @@ func (l *Log) renameDeleted(s *segment) (gone []pendingDelete, err error) {
 		if err != nil {
 			return gone, err
 		}
-		gone = append(gone, pendingDelete{filepath.Base(name) + deletedSuffix, due})
+		gone = append(gone, pendingDelete{name: filepath.Base(name) + deletedSuffix, due: due})
+		if suffix == logSuffix {
+			gone[len(gone)-1].size = s.size()
+		}
 	}
 	return gone, nil
 }
@@ -83,6 +90,9 @@ func (l *Log) RemoveDeleted(now time.Time) (next time.Time, err error) {
 		}
 	}
 }
+
+// DeletedBytes is the size of the segments that wait for RemoveDeleted. Safe for concurrent use.
+func (l *Log) DeletedBytes() int64 { return l.deletedBytes.Load() }
 
 // removeUnlocked does not hold mu during the removal, because freeing a large file's blocks and cached pages takes long.
 func (l *Log) removeUnlocked(name string) error {
@@ -115,6 +125,7 @@ func (l *Log) takeDue(now time.Time) (name string, next time.Time, err error) {
 		return "", p.due, nil
 	}
 	l.mu.pending = l.mu.pending[1:]
+	l.deletedBytes.Add(-p.size)
 	return p.name, time.Time{}, nil
 }
 
@@ -188,7 +199,7 @@ func (l *Log) dropOldest(n int, start model.Offset) (int, error) {
 }
 
 // ApplyRetention deletes closed segments that the log start has passed, that
-// exceed retention.bytes, or whose newest record is older than retention.ms,
+// exceed retention.bytes, or are older than retention.ms (age.go),
 // in this order (KAFKA-12177). It deletes a prefix of the log, nothing above hw
 // (KAFKA-5634), and returns the number of segments. An active segment that has
 // expired is closed first. Without the delete policy only the log start counts.
@@ -226,6 +237,9 @@ func (l *Log) ApplyRetention(now time.Time, hw model.Offset) (deleted int, err e
 	if cfg.Delete && cfg.Retention >= 0 {
 		rules = append(rules, func(s *segment, upper model.Offset, _ int64) (bool, error) {
 			at, err := l.newestBelow(s, upper, now)
+			if err == nil {
+				at, err = l.ageOrigin(s, at)
+			}
 			if err != nil || now.UnixMilli()-at <= cfg.Retention.Milliseconds() {
 				return false, err
 			}

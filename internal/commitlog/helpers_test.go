@@ -64,6 +64,13 @@ func newMem(t testing.TB) *vfs.Mem {
 	return m
 }
 
+// newTimelyMem is a disk whose clock is never ahead of a record's timestamp, so that no segment is backdated.
+func newTimelyMem(t testing.TB) *vfs.Mem {
+	m := newMem(t)
+	m.Now = func() time.Time { return time.UnixMilli(0) }
+	return m
+}
+
 func open(t testing.TB, o Options) *Log {
 	t.Helper()
 	l, err := Open(o)

@@ -28,7 +28,7 @@ type story struct {
 
 func TestInteraction(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		s := &story{t: t, fs: newMem(t), now: time.UnixMilli(1_000_000)}
+		s := &story{t: t, fs: newTimelyMem(t), now: time.UnixMilli(1_000_000)}
 		s.cfg = DefaultConfig()
 		s.cfg.IndexInterval = 100
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {

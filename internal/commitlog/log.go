@@ -36,9 +36,12 @@ type Log struct {
 	preRepair  atomic.Pointer[[]*preRepairSegment] // immutable; replaced with layoutMu held
 	kept       keptSegments
 	closed     atomic.Bool
-	removes    atomic.Bool   // mu.pending isn't empty
-	done       chan struct{} // closed when Close or Delete begins: compaction ends
-	ending     sync.Once
+	removes    atomic.Bool // mu.pending isn't empty
+
+	deletedBytes atomic.Int64 // of mu.pending
+
+	done   chan struct{} // closed when Close or Delete begins: compaction ends
+	ending sync.Once
 	// found are the producer snapshots as Open has found them; nil once one is written or removed.
 	found atomic.Pointer[[]model.Offset]
 	// removedStart is set by Open: see RemovedWhileClosed.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"time"
 
 	"tidemark/internal/model"
 	"tidemark/internal/record"
@@ -16,6 +17,7 @@ import (
 type Prefix struct {
 	Base, End model.Offset
 	Lineage   uint64                       // of the log for which the batches were selected
+	Newest    int64                        // the remote segment's MaxTimestamp, from which it keeps aging
 	Producers []byte                       // the producer snapshot at Base
 	Next      func() (record.Batch, error) // returns validated batches, and then io.EOF
 }
@@ -38,6 +40,7 @@ func (l *Log) Prepend(p Prefix) error {
 	aborted, err := l.writePrefix(f, s, p)
 	err = errors.Join(err, f.Close())
 	if err == nil {
+		_ = l.fs.SetModTime(temp, time.UnixMilli(p.Newest)) // or the segment stays longer
 		err = l.installPrefix(temp, s, p, aborted)
 	}
 	if err != nil {

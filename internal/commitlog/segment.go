@@ -98,6 +98,8 @@ type segment struct {
 	endsInGap bool  // a truncation has left the log end above the last batch
 	allocated int64 // bytes reserved ahead
 	maxSeen   stamp // largest timestamp so far; ts -1 if none; valid while active
+	// beganExpired means that its first batches were past the retention time. It is false after a restart.
+	beganExpired bool
 	// savedPlaces and savedStamps are how many entries, including the evicted ones, are
 	// in the index files. Guarded by Log.mu.
 	savedPlaces, savedStamps int
@@ -355,7 +357,7 @@ func (s *segment) trimAllocation() error {
 	}
 	defer h.release()
 	s.allocated = 0
-	return ioError(h.f.Truncate(s.size()))
+	return ioError(s.keepingModTime(func() error { return h.f.Truncate(s.size()) }))
 }
 
 func (s *segment) String() string { return fmt.Sprintf("segment %d", s.base) }

@@ -14,7 +14,7 @@ import (
 
 // pairedLog is recordedLog with two batches in each segment.
 func pairedLog(t *testing.T) (*Log, Options) {
-	o := memOptions(newMem(t))
+	o := memOptions(newTimelyMem(t))
 	o.RecordStart, o.Config.SegmentBytes, o.Config.IndexInterval = true, int64(2*len(batch(10, 0, 5, 0, 10))), 1
 	l := open(t, o)
 	for i := range model.Offset(8) {

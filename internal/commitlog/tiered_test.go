@@ -341,7 +341,7 @@ func TestStartFromRemoteIsAtomic(t *testing.T) {
 }
 
 func TestOpenClosed(t *testing.T) {
-	m := newMem(t)
+	m := newTimelyMem(t)
 	l := tieredLog(t, tieredOptions(m))
 	for _, none := range [][2]model.Offset{{10, 19}, {30, 40}} {
 		if c, err := l.OpenClosed(none[0], none[1], rebuildNone); c != nil || err != nil {

@@ -277,6 +277,7 @@ func (l *Log) shortened(s *segment, cut cutPoint) (*segment, error) {
 	}
 	defer h.release()
 	r := newSegment(&l.env, s.base, s.created)
+	r.beganExpired = s.beganExpired
 	r.mem.Store(x)
 	r.aborted.Store(s.aborted.Load())
 	r.sum.Store(s.sum.Load())
@@ -298,7 +299,7 @@ func (s *segment) truncateFile(cut cutPoint) error {
 		return err
 	}
 	defer h.release()
-	if err := h.f.Truncate(cut.pos); err != nil {
+	if err := s.keepingModTime(func() error { return h.f.Truncate(cut.pos) }); err != nil {
 		return err
 	}
 	if err := h.f.Sync(); err != nil {

@@ -195,17 +195,6 @@ func (c *call) copyRecords(q CopyRecords, p *plan) error {
 			return failf(http.StatusBadRequest, "topic %s has no partition %d; partition by key instead", q.Target, r.Partition)
 		}
 	}
-	if !q.NewTimestamps {
-		reader, release, err := c.beginRead(q.Topic, 0)
-		if err != nil {
-			return err
-		}
-		defer release()
-		oldest := browse.OldestTimestamp(c.ctx, reader, q.Topic, job.Ranges)
-		if warning := reader.ExpiryOf(c.ctx, q.Target).Warning(oldest, time.Now()); warning != "" {
-			p.Warnings = append(p.Warnings, warning)
-		}
-	}
 	p.Summary = fmt.Sprintf("Copy the committed records in %s of topic %s to topic %s. Its consumers will receive them.",
 		wording.Count(int(offsetsIn(job.Ranges)), "offset"), q.Topic, q.Target)
 	if configs := c.leaderConfigs(); configs.Compacts(q.Target) && !configs.Compacts(q.Topic) {

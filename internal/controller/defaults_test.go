@@ -177,10 +177,14 @@ func TestMirrorTopicsHaveTheReplicationOfTheSource(t *testing.T) {
 		source                 mirror.TopicRequest
 		want                   string
 	}{
-		"enough brokers": {3, 0, mirror.Settings{}, mirror.TopicRequest{SourceReplicas: 3, SourceMinISR: 2}, "replicas=3 requested= min=2"},
-		"one broker":     {1, 0, mirror.Settings{}, mirror.TopicRequest{SourceReplicas: 3, SourceMinISR: 2}, "replicas=1 requested= min=1"},
-		"low default":    {4, 1, mirror.Settings{}, mirror.TopicRequest{SourceReplicas: 4, SourceMinISR: 3}, "replicas=4 requested= min=3"},
-		"high default":   {3, 3, mirror.Settings{}, mirror.TopicRequest{SourceReplicas: 1, SourceMinISR: 1}, "replicas=3 requested= min=1"},
+		"enough brokers": {3, 0, mirror.Settings{}, mirror.TopicRequest{SourceReplicas: 3, SourceMinISR: 2},
+			"replicas=3 requested= min=2"},
+		"one broker": {1, 0, mirror.Settings{}, mirror.TopicRequest{SourceReplicas: 3, SourceMinISR: 2},
+			"replicas=1 requested= min=1"},
+		"low default": {4, 1, mirror.Settings{}, mirror.TopicRequest{SourceReplicas: 4, SourceMinISR: 3},
+			"replicas=4 requested= min=3"},
+		"high default": {3, 3, mirror.Settings{}, mirror.TopicRequest{SourceReplicas: 1, SourceMinISR: 1},
+			"replicas=3 requested= min=1"},
 		"chosen source": {3, 3, mirror.Settings{SourceReplication: true}, mirror.TopicRequest{SourceReplicas: 2},
 			"replicas=2 requested= min=1"},
 		"chosen values": {3, 0, mirror.Settings{ReplicationFactor: 2},

@@ -198,6 +198,7 @@ func (ds *Dirs) Start() {
 		ds.tasks.Go(d.recordPoints)
 		ds.tasks.Go(d.removeDeleted)
 		ds.tasks.Go(d.resume)
+		ds.tasks.Go(d.relieve)
 		ds.tasks.Go(d.runRounds)
 		ds.tasks.Go(d.checkpointWAL)
 		for range flushWorkers {

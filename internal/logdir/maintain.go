@@ -25,14 +25,26 @@ type removals struct {
 }
 
 type removal struct {
-	path string
-	due  time.Time
+	path  string
+	due   time.Time
+	bytes int64 // 0 if unknown
 }
 
-func (d *removals) add(path string, due time.Time) {
+func (d *removals) add(path string, due time.Time) { d.schedule(removal{path: path, due: due}) }
+
+func (d *removals) bytes() (sum int64) {
 	d.Lock()
 	defer d.Unlock()
-	d.list = append(d.list, removal{path, due})
+	for _, x := range d.list {
+		sum += x.bytes
+	}
+	return sum
+}
+
+func (d *removals) schedule(x removal) {
+	d.Lock()
+	defer d.Unlock()
+	d.list = append(d.list, x)
 	select {
 	case d.added <- struct{}{}:
 	default:
@@ -238,13 +250,18 @@ func (d *Dir) removeDeleted() {
 			t.Stop()
 		case <-t.C:
 		}
-		for _, x := range d.removals.due(d.ds.cfg.Now()) {
-			if d.offline.Load() {
-				return
-			}
-			if err := d.fs.RemoveAll(x.path); err != nil {
-				d.fail(err)
-			}
+		d.removeReplicas(d.ds.cfg.Now())
+	}
+}
+
+// removeReplicas removes the directories that are due at now.
+func (d *Dir) removeReplicas(now time.Time) {
+	for _, x := range d.removals.due(now) {
+		if d.offline.Load() {
+			return
+		}
+		if err := d.fs.RemoveAll(x.path); err != nil {
+			d.fail(err)
 		}
 	}
 }
@@ -256,8 +273,12 @@ func (d *Dir) removeFiles() {
 		if err := r.P.Log().ExpireKept(trusted); err != nil {
 			d.ds.cfg.Log.Warn("failed to remove a deleted segment", "partition", r.P.TP().String(), "error", err)
 		}
-		if _, err := r.P.Log().RemoveDeleted(now); err != nil && !errors.Is(err, commitlog.ErrClosed) {
-			d.ds.cfg.Log.Warn("removing old segments failed", "partition", r.P.TP().String(), "error", err)
-		}
+		r.removeFiles(now)
+	}
+}
+
+func (r *Replica) removeFiles(now time.Time) {
+	if _, err := r.P.Log().RemoveDeleted(now); err != nil && !errors.Is(err, commitlog.ErrClosed) {
+		r.Dir().ds.cfg.Log.Warn("removing old segments failed", "partition", r.P.TP().String(), "error", err)
 	}
 }

@@ -433,7 +433,7 @@ func (d *Dir) scheduleRemovals(renamed []removal) {
 		return
 	}
 	for _, x := range renamed {
-		d.removals.add(x.path, x.due)
+		d.removals.schedule(x)
 	}
 }
 
@@ -469,7 +469,7 @@ func (r *Replica) delete(keep bool) (x removal, ok bool) {
 		e.Detail = fmt.Sprintf("it held offsets %d to %d; %s", start, end-1, e.Detail)
 	}
 	d.ds.cfg.Events.Emit(e)
-	return removal{to, d.ds.cfg.Now().Add(delay)}, true
+	return removal{to, d.ds.cfg.Now().Add(delay), r.P.Log().Size() + r.P.Log().DeletedBytes()}, true
 }
 
 // SetStrayAside renames the directories of replicas that nobody wanted.

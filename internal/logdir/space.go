@@ -40,7 +40,8 @@ type space struct {
 	crowded atomic.Bool
 	changed func() // told when crowded has
 
-	short chan struct{} // something was refused; holds at most one
+	short  chan struct{} // something was refused; holds at most one
+	filled chan struct{} // the directory has become full; holds at most one
 
 	// full is why records are refused, nil if they are not. Written under mu, which a hung disk may hold.
 	full atomic.Pointer[model.Shortage]
@@ -69,7 +70,7 @@ const (
 
 func newSpace(d *Dir, c *Config) *space {
 	return &space{fs: d.fs, path: d.Path, reserve: c.ReserveBytes, now: c.Now, events: c.Events, changed: c.SpaceChanged,
-		short: make(chan struct{}, 1)}
+		short: make(chan struct{}, 1), filled: make(chan struct{}, 1)}
 }
 
 // Take implements partition.Space.
@@ -285,6 +286,10 @@ func (s *space) turn(lacks model.Shortage, free, total uint64) {
 	if full {
 		s.full.Store(new(lacks))
 		e.Kind, e.Reason = journal.DirFull, string(lacks)
+		select {
+		case s.filled <- struct{}{}:
+		default:
+		}
 	} else {
 		s.full.Store(nil)
 	}

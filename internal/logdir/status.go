@@ -23,6 +23,8 @@ type Status struct {
 	Failed      []FailedReplica        // the replicas that have failed on their own
 	Futures     []Future               // replicas that are moving here, in the same order
 	Strays      StrayCount
+	// DeletedBytes is the size of the deleted replicas that wait for file.delete.delay.ms.
+	DeletedBytes int64
 }
 
 // FailedReplica is a replica that is offline, or incomplete, in a directory that works.
@@ -55,7 +57,7 @@ func (ds *Dirs) space(measure func(*Dir) (free, total uint64, known bool)) []Sta
 		if out[i].Err = d.Err(); out[i].Err != nil {
 			continue
 		}
-		out[i].Disk, out[i].Strays = d.disk, d.strayCount()
+		out[i].Disk, out[i].Strays, out[i].DeletedBytes = d.disk, d.strayCount(), d.removals.bytes()
 		for _, u := range d.unopened() {
 			out[i].Failed = append(out[i].Failed, FailedReplica{TP: u.tp, Err: u.err})
 		}

@@ -1,6 +1,10 @@
 package partition
 
-import "time"
+import (
+	"time"
+
+	"tidemark/internal/commitlog"
+)
 
 // ExpireProducers forgets producers that have been idle for ttl at now.
 func (p *Partition) ExpireProducers(now time.Time, ttl time.Duration) int {
@@ -36,4 +40,39 @@ func (p *Partition) ApplyRetention(now time.Time) (deleted int, err error) {
 		p.logStartMoved()
 	}
 	return deleted, unprepared
+}
+
+// Trim prepares the deletion of the obsolete front of the oldest segment, by copying at most budget bytes. It reports whether
+// ApplyRetention can now free that space. Call Perform afterwards.
+func (p *Partition) Trim(budget int64) (bool, error) {
+	trim, err := p.log.PlanTrim(p.HighWatermark(), budget)
+	if trim == nil || err != nil {
+		return false, err
+	}
+	if err := p.beginTrim(trim); err != nil {
+		return false, err
+	}
+	err = p.log.Trim(trim)
+	if failed := p.log.Failed(); failed != nil {
+		return false, p.writeFailed(failed)
+	}
+	return err == nil, err
+}
+
+func (p *Partition) beginTrim(trim *commitlog.Trim) error {
+	p.appendMu.Lock()
+	defer p.appendMu.Unlock()
+	if !p.log.IsCurrent(trim) {
+		return commitlog.ErrInterrupted
+	}
+	defer p.recordMove(CauseRetention, p.log.LogStart())
+	err := p.log.AdvanceStart(trim.Start)
+	if err == nil && trim.Active {
+		err = p.log.Roll()
+	}
+	if err != nil {
+		return p.writeFailed(err)
+	}
+	p.logStartMoved()
+	return nil
 }

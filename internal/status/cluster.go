@@ -115,7 +115,7 @@ func (c *Collector) nodeState(parts *Parts, img *metadata.Image) Node {
 func dirsOf(dirs []broker.LogDir) (out []Dir) {
 	for _, d := range dirs {
 		dir := Dir{Path: d.Path, ID: d.ID, Online: d.Err == nil, Full: d.Full, Free: d.Free, Total: d.Total, Disk: d.Disk,
-			Replica: len(d.Replicas), shortage: d.Shortage, failed: d.Failed, replicas: d.Replicas,
+			Replica: len(d.Replicas), shortage: d.Shortage, failed: d.Failed, replicas: d.Replicas, deletedBytes: d.DeletedBytes,
 			Strays: d.Strays.Count, StrayBytes: d.Strays.Bytes, StraysDisplaced: d.Strays.Displaced}
 		switch {
 		case d.Err != nil:

@@ -141,7 +141,9 @@ func (c *Collector) inspect(parts *Parts, out *report.Node) {
 // logSizes returns the size of all replicas, and the largest topic unless they are empty.
 func (d *Dir) logSizes() (sum int64, largest *report.TopicSize) {
 	topics := map[string]int64{}
+	sum = d.deletedBytes
 	for _, r := range d.replicas {
+		sum += r.Log().DeletedBytes()
 		topics[r.TP().Topic] += r.Log().Size()
 	}
 	var most report.TopicSize
@@ -150,8 +152,8 @@ func (d *Dir) logSizes() (sum int64, largest *report.TopicSize) {
 			most = report.TopicSize{Topic: topic, Bytes: size}
 		}
 	}
-	if sum == 0 {
-		return 0, nil
+	if most.Bytes == 0 {
+		return sum, nil
 	}
 	return sum, &most
 }

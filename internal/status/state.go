@@ -58,6 +58,7 @@ type Dir struct {
 
 	replicas        []*partition.Partition
 	shortage        model.Shortage
+	deletedBytes    int64
 	cause           report.Cause // of Reason
 	failed          []broker.FailedReplica
 	Strays          int   `json:"-"` // report.Dir has these

@@ -70,7 +70,7 @@ type Epoch struct {
 type Segment struct {
 	ID           model.UUID
 	Start, End   model.Offset
-	MaxTimestamp int64   // ms
+	MaxTimestamp int64   // ms; the time of the last write if the records had no timestamp, or had already expired
 	EventTime    int64   // ms; in an Index, when the upload or the deletion started
 	Epochs       []Epoch // ascending, with their first offsets in this segment
 	Custom       string  // the storage plug-in's own metadata

@@ -94,6 +94,47 @@ func TestFullDisk(t *testing.T) {
 	n.Stop()
 }
 
+// The log is one active segment, and the retention check and the deletion delay are an hour away.
+func TestLowerRetentionFreesAFullDisk(t *testing.T) {
+	id := strings.TrimSpace(cluster.Run(t, "", "storage", "random-uuid"))
+	c := cluster.New(t, cluster.Options{Nodes: 1, Unformatted: true, Env: []string{"CLUSTER_ID=" + id}, Wrap: smallDisk("48m"),
+		Settings: []string{"log.segment.delete.delay.ms=3600000", "log.initial.task.delay.ms=3600000"}})
+	c.Node(1).Expect(cluster.DiskFull)
+	cluster.CreateTopic(t, c.Bootstrap(), "orders", 1, 1, nil)
+	cl := cluster.Client(t, c.Bootstrap(), kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite(), kgo.RecordRetries(1),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	defer cl.Close()
+	end := int64(0)
+	write := func() error {
+		r, err := cl.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, 400<<10)}).First()
+		if err == nil {
+			end = r.Offset + 1
+		}
+		return err
+	}
+	wait.For(t, healed, write)
+	for _, free := range []func() (keptFrom int64){
+		func() int64 {
+			cluster.Run(t, "", "topics", "alter", "orders", "--delete-records-before", fmt.Sprint(end-2), "--yes",
+				"--bootstrap-server", c.Bootstrap())
+			return end - 2
+		},
+		func() int64 {
+			setConfig(t, c, "orders", map[string]string{"retention.bytes": "1000000"})
+			return end - 3
+		},
+	} {
+		for write() == nil {
+		}
+		keptFrom := free()
+		wait.For(t, healed, write)
+		starts, err := kadm.NewClient(cl).ListStartOffsets(t.Context(), "orders")
+		if err != nil || starts["orders"][0].Offset != keptFrom {
+			t.Fatalf("the log starts at %+v, want %d: %v", starts["orders"][0], keptFrom, err)
+		}
+	}
+}
+
 // Another program fills the disk on which a node has its only log directory, with its
 // metadata log and the quorum's. A producer writes a small record now and then. The
 // node refuses it, says why, serves what it has, changes metadata, and goes on when

@@ -17,10 +17,9 @@ import (
 	"tidemark/test/wait"
 )
 
-// A producer sets seconds instead of milliseconds. One topic rejects its records, and retention deletes them from another.
+// A producer sets seconds instead of milliseconds. One topic rejects its records, and another accepts them.
 func TestReportsClassifyBadTimestamps(t *testing.T) {
-	c := cluster.New(t, cluster.Options{Nodes: 1,
-		Settings: []string{"log.retention.check.interval.ms=200", "log.initial.task.delay.ms=1"}})
+	c := cluster.New(t, cluster.Options{Nodes: 1})
 	cluster.CreateTopic(t, c.Bootstrap(), "strict", 1, 1, map[string]string{"message.timestamp.before.max.ms": "60000"})
 	cluster.CreateTopic(t, c.Bootstrap(), "lenient", 1, 1, nil)
 	cause := report.Cause{Kind: report.BadTimestamp, TimestampMs: time.Now().Unix()}
@@ -32,16 +31,13 @@ func TestReportsClassifyBadTimestamps(t *testing.T) {
 			t.Fatalf("%s: %v, want %v", topic, err, want)
 		}
 	}
-	for _, code := range []explain.Code{explain.CodeClientRejected, explain.CodeSuddenRetention} {
-		awaitDiagnosis(t, c.Nodes, string(code), func(a explain.Answer) bool {
-			return slices.ContainsFunc(a.Findings, func(f explain.Finding) bool {
-				return isFinding(f, code, "", "seconds instead of milliseconds")
-			})
+	awaitDiagnosis(t, c.Nodes, "the rejection", func(a explain.Answer) bool {
+		return slices.ContainsFunc(a.Findings, func(f explain.Finding) bool {
+			return isFinding(f, explain.CodeClientRejected, "", "seconds instead of milliseconds")
 		})
-	}
+	})
 	awaitReport(t, c.Node(1), func(n report.Node) bool {
-		return slices.ContainsFunc(n.Errors, func(e report.Errors) bool { return e.Cause == cause }) &&
-			slices.ContainsFunc(n.Events, func(e report.NodeEvent) bool { return e.Cause == cause })
+		return slices.ContainsFunc(n.Errors, func(e report.Errors) bool { return e.Cause == cause })
 	})
 }
 

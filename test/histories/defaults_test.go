@@ -54,7 +54,9 @@ func TestDefaultsSurviveTheLossOfADisk(t *testing.T) {
 			virtual.Run(t, virtual.Options{}, func(t *testing.T) {
 				s := withDefaults(t, 3)
 				// Node 3 votes, but registers as a broker two seconds after the others.
-				registration := s.Network.Hold(s.Nodes[2].Host, func(r virtual.Request) bool { return r.Body.Key() == kmsg.BrokerRegistration.Int16() })
+				registration := s.Network.Hold(s.Nodes[2].Host, func(r virtual.Request) bool {
+					return r.Body.Key() == kmsg.BrokerRegistration.Int16()
+				})
 				time.AfterFunc(2*time.Second, registration.Release)
 				for _, n := range s.Nodes {
 					n.Start()

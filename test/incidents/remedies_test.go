@@ -367,11 +367,14 @@ func lengthensRetention(w *world, begin trigger) {
 	}
 }
 
-// stampsRecords has a producer that sets seconds instead of milliseconds.
+// stampsRecords has a producer that sets seconds instead of milliseconds. Its first record expires only if its file looks as old.
 func stampsRecords(w *world, _ trigger) {
 	inSeconds := time.UnixMilli(time.Now().Unix())
 	cluster.CreateAssigned(w.t, w.Bootstrap(), clicks, 1, 2, 3)
-	w.must(w.write(clicks, inSeconds, "expires immediately"))
+	w.must(w.write(clicks, inSeconds, "expires"))
+	for id := 1; id <= 3; id++ {
+		w.must(os.Chtimes(filepath.Join(w.Node(id).Dir, clicks+"-0", "00000000000000000000.log"), inSeconds, inSeconds))
+	}
 	w.follow("RETENTION_SUDDEN", "LogAppendTime")
 	w.wantConfig(clicks, "message.timestamp.type", "LogAppendTime")
 	w.must(w.write(clicks, inSeconds, "stays"))

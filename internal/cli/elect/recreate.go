@@ -169,7 +169,8 @@ func printRecreation(w io.Writer, plan *recreation) error {
 	}
 	err := output.Table(w, []string{"PARTITION", "REPLICAS", "NEW-REPLICAS", "RESULT"}, rows)
 	if err == nil && len(plan.Rewound) > 0 {
-		_, err = fmt.Fprintf(w, "Groups that restart at offset 0 in these partitions: %s\n", legible.Line(strings.Join(plan.Rewound, ", ")))
+		_, err = fmt.Fprintf(w, "Groups that restart at offset 0 in these partitions: %s\n",
+			legible.Line(strings.Join(plan.Rewound, ", ")))
 	}
 	return err
 }

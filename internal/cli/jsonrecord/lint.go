@@ -61,7 +61,7 @@ func checkField(name string, value json.RawMessage) (warnings []string) {
 	case name == "timestamp" && json.Unmarshal(value, &n) == nil:
 		if unit, _ := flags.WrongTimeUnit(n); unit == "seconds" {
 			return []string{"the timestamp looks like seconds but is read as milliseconds, so the record dates from 1970 " +
-				"and retention may delete it immediately; multiply by 1000"}
+				"and searches by time will miss it; multiply by 1000"}
 		} else if unit != "" {
 			return []string{"the timestamp looks like " + unit + " but is read as milliseconds, so the record dates from the far future"}
 		}

@@ -32,7 +32,6 @@ type delivery struct {
 	rejected   atomic.Bool  // a broker returned POLICY_VIOLATION
 	timedOut   atomic.Bool  // the last outcome was a delivery timeout
 	quiet      bool         // report prints no count
-	expiry     expiryCheck
 	throttle   throttleWatch
 
 	mu struct {

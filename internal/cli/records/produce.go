@@ -134,7 +134,6 @@ func produce(ctx context.Context, env command.Env, topic string, f produceFlags,
 	if command.IsTerminal(env.In) {
 		fmt.Fprintln(env.Err, "type one record per line; press Ctrl-D to finish")
 	}
-	s.expiry = expiryCheck{env: env, admin: ops.NewAdmin(cl), topic: topic, exists: known[topic] > 0, connectionFlags: f.ConnectionFlags()}
 	watching := s.watch(func(ctx context.Context) string { return s.waitReason(ctx, &f.Flags) })
 	err = s.sendAll(ctx, cl, input.NewLineReader(input.Interruptible(ctx, env.In), f.raw), f)
 	watching()
@@ -144,7 +143,6 @@ func produce(ctx context.Context, env command.Env, topic string, f produceFlags,
 	if s.rejected.Load() {
 		err = errors.Join(err, ops.NewAdmin(cl).ExplainRejectedWrite(ctx, topic, kerr.PolicyViolation))
 	}
-	s.expiry.finish(ctx)
 	s.quiet = f.console != nil
 	return s.report(f.output, err)
 }
@@ -203,7 +201,6 @@ func (s *delivery) sendLine(ctx context.Context, cl *kgo.Client, f *produceFlags
 	}
 	if f.json {
 		s.warnJSON(f, r, warnings, line)
-		s.expiry.add(ctx, r.Timestamp, line)
 	}
 	s.send(ctx, cl, r, line)
 	return nil

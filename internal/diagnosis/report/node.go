@@ -220,7 +220,7 @@ type Dir struct {
 	FullSince time.Time `json:"fullSince,omitzero"`
 	Free      uint64    `json:"free"`
 	Total     uint64    `json:"total"`
-	// LogBytes is the size of its replicas; nil from older releases.
+	// LogBytes is the size of its replicas, including deleted files that are about to be removed; nil from older releases.
 	LogBytes *int64 `json:"logBytes,omitempty"`
 	// Largest is the topic with the most bytes in it; nil from releases up to 0.6.
 	Largest *TopicSize `json:"largest,omitempty"`

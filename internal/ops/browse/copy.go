@@ -71,13 +71,3 @@ func CopyRecords(ctx context.Context, a *ops.Admin, c RecordCopy, producer *kgo.
 	}
 	return copied, remaining, err
 }
-
-// OldestTimestamp returns the earliest timestamp among the first records of the ranges, or zero if it finds none.
-func OldestTimestamp(ctx context.Context, a *ops.Admin, topic string, ranges []ops.OffsetRange) (oldest time.Time) {
-	page, _ := SearchRecords(ctx, a, RecordSearch{Topic: topic, Ranges: ranges, ReadCommitted: true, Limit: 1, Budget: time.Second,
-		Keep: func(Record) any { return nil }})
-	if len(page.Matches) > 0 && page.Matches[0].timestamp.UnixMilli() >= 0 {
-		oldest = page.Matches[0].timestamp
-	}
-	return oldest
-}

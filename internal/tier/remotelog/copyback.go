@@ -79,7 +79,7 @@ func (r *replica) copyLastPiece(ctx context.Context) error {
 			v.LogStart, v.LocalStart-1, needed, dir, usable)}
 	}
 	last := pieces[len(pieces)-1]
-	prefix := commitlog.Prefix{Base: last.From, End: last.To, Lineage: truncations}
+	prefix := commitlog.Prefix{Base: last.From, End: last.To, Lineage: truncations, Newest: last.Segment.MaxTimestamp}
 	prefix.Producers, err = r.producersAfter(ctx, pieces[:len(pieces)-1])
 	if err != nil {
 		return err

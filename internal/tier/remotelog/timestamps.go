@@ -45,21 +45,14 @@ func (r *replica) offsetForTimestamp(ctx context.Context, q partition.RemoteSear
 
 func (r *replica) maxTimestamp(ctx context.Context, q partition.RemoteSearch) (best partition.Found, found bool, _ error) {
 	atLeast := max(q.Timestamp, 0)
-	// A piece that is only a part of its segment may lack the segment's largest timestamp. A whole one has it.
+	// MaxTimestamp is only an upper bound: a piece may be a part of its segment, and a segment may be backdated.
 	var pieces []tier.Piece
-	var whole *tier.Piece
 	_, _, err := r.findPiece(q.From, q.To, func(p tier.Piece) bool {
-		if p.From > p.Segment.Start || p.To < p.Segment.End {
-			pieces = append(pieces, p)
-		} else if whole == nil || p.Segment.MaxTimestamp > whole.Segment.MaxTimestamp {
-			whole = new(p)
-		}
+		pieces = append(pieces, p)
 		return false
 	})
 	if err != nil {
 		return best, false, err
-	} else if whole != nil {
-		pieces = append(pieces, *whole)
 	}
 	slices.SortFunc(pieces, func(a, b tier.Piece) int {
 		return cmp.Or(cmp.Compare(b.Segment.MaxTimestamp, a.Segment.MaxTimestamp), cmp.Compare(a.From, b.From))
