@@ -188,8 +188,8 @@ func TestCopyBackChecksTheFreeSpace(t *testing.T) {
 	c.Expect(cluster.DiskFull)
 	r := evictedTopic(t, c)
 	empty := cluster.FillDisk(t, c.Node(1).Dir)
-	wantCommandError(t, "to spare", "tiered", "disable", r.name, "--copy-back", "--yes", "--bootstrap-server", c.Bootstrap())
+	wantCommandError(t, "to spare", "tiered", "disable", r.name, "--yes", "--bootstrap-server", c.Bootstrap())
 	empty()
-	r.run("tiered", "disable", r.name, "--copy-back", "--yes", "--wait")
+	r.run("tiered", "disable", r.name, "--yes", "--wait")
 	r.consume(0)
 }
