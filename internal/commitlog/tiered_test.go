@@ -109,6 +109,48 @@ func TestDeletedRemoteRangeStaysDeletedAfterAPowerLoss(t *testing.T) {
 	wantStarts(t, open(t, o), 20, 20)
 }
 
+// The copy in tidemark.start outlives a deletion if its removal did not reach the disk.
+func TestStaleStartSnapshotUndoesNoDeletion(t *testing.T) {
+	for name, c := range map[string]struct {
+		deleted, checkpoint model.Offset
+		mark, epochsLost    bool
+		want                model.Offset
+	}{
+		"an older checkpoint":              {deleted: 20, checkpoint: 15, want: 15},
+		"the mark":                         {deleted: 20, checkpoint: 20, mark: true, want: 20},
+		"the mark without epochs":          {deleted: 20, mark: true, epochsLost: true, want: 20},
+		"the mark within the remote range": {deleted: 15, mark: true, epochsLost: true, want: 15},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMem(t)
+			o := tieredOptions(m)
+			o.RecordStart = c.mark
+			l := tieredLog(t, o)
+			offload(t, l, 20)
+			stale, err := vfs.ReadFile(m, l.file(startSnapshotName))
+			must(t, errors.Join(err, l.AdvanceStart(c.deleted), l.Close(true)))
+			must(t, vfs.WriteFileAtomic(m, l.file(startSnapshotName), stale))
+			if c.epochsLost {
+				must(t, m.Remove(l.file(epochFileName)))
+			}
+			o.LogStart = c.checkpoint
+			l = open(t, o)
+			if wantStarts(t, l, c.want, 20); l.LacksRemoteEpochs() || l.Epochs()[0].Start != c.want {
+				t.Errorf("epochs are %v", l.Epochs())
+			}
+		})
+	}
+}
+
+// Another leader's remote segment can end inside a local one. Followers start there, so this log must keep reaching it.
+func TestLogReachesTheRemoteEndAfterAPowerLoss(t *testing.T) {
+	m := newMem(t)
+	offload(t, tieredLog(t, tieredOptions(m)), 35)
+	if l := open(t, tieredOptions(m.CrashClone(0, 1))); l.End() < 35 {
+		t.Errorf("the log ends at %d, below the remote end 35", l.End())
+	}
+}
+
 func TestLocalRetentionRollsAnOldActiveSegment(t *testing.T) {
 	o := tieredOptions(newMem(t))
 	o.Config.Tier.LocalRetention, o.Config.Tier.LocalRetentionBytes = time.Second, -1
