@@ -112,6 +112,37 @@ func TestReportsEndWithTheirProcessAndController(t *testing.T) {
 	})
 }
 
+// A delayed report describes a log that may have been truncated or extended under a later leader.
+func TestReportOfAnEarlierLeaderEpochIsIgnored(t *testing.T) {
+	eachOutage(t, 0, false, func(o outage, _ bool) {
+		o.restart(1, 2, 3)
+		o.decide(&BrokerHeartbeat{Broker: 1, Epoch: o.epoch(1), MetadataOffset: o.img.Offset, Logs: []recovery.Report{{
+			Partition: o.id(tp("t-0")), LeaderEpoch: o.partition().LeaderEpoch - 1, Dir: soleDir(1),
+			Log: recovery.Log{End: 120, Epochs: []recovery.EpochStart{{}}},
+		}}})
+		o.report(2, 100, recovery.NoProof)
+		o.report(3, 60, recovery.NoProof)
+		o.leader(model.NoBroker)
+		o.report(1, 10, recovery.NoProof)
+		o.leader(2)
+	})
+}
+
+// The followers have fetched from broker 2 since they reported, so the next election needs new reports.
+func TestReportsEndWithTheirLeaderEpoch(t *testing.T) {
+	eachOutage(t, 0, false, func(o outage, _ bool) {
+		o.restart(1, 2, 3)
+		for i, end := range []model.Offset{10, 100, 60} {
+			o.report(model.BrokerID(i+1), end, recovery.NoProof)
+		}
+		o.leader(2)
+		o.take(o.core.ProcessGone(2, o.env()))
+		if !o.decide(&LogReportsPending{}).(*LogReportsPendingResponse).Pending {
+			o.t.Error("the reports of the previous outage still count")
+		}
+	})
+}
+
 func TestFlushedReplicaStaysElectable(t *testing.T) {
 	eachOutage(t, 0, false, func(o outage, elr bool) {
 		o.restart(1)
