@@ -7,8 +7,10 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/internal/cli/change"
 	"tidemark/internal/cli/client"
@@ -115,8 +117,7 @@ func (d *disabling) plan(ctx context.Context, env command.Env, admin *ops.Admin)
 		switch {
 		case len(part.ISR) == len(part.Replicas):
 		case d.force:
-			env.Warnf("partition %d is under-replicated; its other replicas must rejoin the ISR before a downgrade to Tidemark 0.4, "+
-				"which does not fetch the records that they lack", part.Partition)
+			env.Warn(forcedWarning(part))
 		case configs.Tiering.Unprotected == "":
 			env.Warnf("partition %d is under-replicated; the objects stay until all its replicas are online and have their records",
 				part.Partition)
@@ -126,6 +127,19 @@ func (d *disabling) plan(ctx context.Context, env command.Env, admin *ops.Admin)
 		return p, checkSpace(states)
 	}
 	return p, nil
+}
+
+// forcedWarning names the replicas outside the ISR, which cannot copy the oldest records before the objects are deleted.
+func forcedWarning(p kadm.PartitionDetail) string {
+	var outside []string
+	for _, id := range p.Replicas {
+		if !slices.Contains(p.ISR, id) {
+			outside = append(outside, fmt.Sprint("broker ", id))
+		}
+	}
+	return fmt.Sprintf("partition %d is not in sync on %s; start each broker that is offline, or reassign its replica, "+
+		"because the partition loses its oldest records if such a replica leads after an outage",
+		p.Partition, strings.Join(outside, " and "))
 }
 
 // checkSpace fails before the uploads stop. The brokers repeat the check for each segment.
