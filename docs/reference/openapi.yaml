@@ -6027,6 +6027,8 @@ components:
           $ref: '#/components/schemas/forecast.Tolerance'
         topic:
           type: string
+        unflushed:
+          type: boolean
       type: object
     status.TopicLag:
       properties:

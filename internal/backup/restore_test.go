@@ -282,7 +282,8 @@ func TestRestoreVerifiesWhatItWrote(t *testing.T) {
 
 func TestWholeClusterWithOtherDefaults(t *testing.T) {
 	const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS"
-	s, ctx := ownScene(t, authorizer, "log.retention.hours=-1"), context.Background()
+	const noFlush = "log.flush.interval.messages=9223372036854775807" // the target must not inherit it
+	s, ctx := ownScene(t, authorizer, "log.retention.hours=-1", noFlush), context.Background()
 	topic, admin := s.topic(1), ops.NewAdmin(s.cl)
 	s.send(s.cl, topic, &kgo.Record{Timestamp: time.Unix(1e9, 0)})
 	_, err := s.adm.CreateACLs(ctx, kadm.NewACLs().Topics("n").Groups("g").ResourcePatternType(kadm.ACLPatternPrefixed).

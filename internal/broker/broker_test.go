@@ -483,21 +483,21 @@ func TestEffectiveConfiguration(t *testing.T) {
 			}
 		}
 		minISR := n.resolve(n.Image(), p.TP()).minISR
-		if s := p.Settings(); minISR != 2 || s.FlushOnAck || !s.Deletes || s.Compacted || s.MaxBatchBytes != 1048588 {
+		if s := p.Settings(); minISR != 2 || !s.FlushOnAck || !s.Deletes || s.Compacted || s.MaxBatchBytes != 1048588 {
 			t.Errorf("settings %+v", s)
 		}
-		n.apply(t, false, conf(metadata.TopicResource, "a", "flush.messages", "1"),
+		n.apply(t, false, conf(metadata.TopicResource, "a", "flush.messages", "2"),
 			conf(metadata.TopicResource, "a", "cleanup.policy", "compact, delete"),
 			conf(metadata.TopicResource, "a", "max.message.bytes", "not a number"))
-		if s := p.Settings(); !s.FlushOnAck || !s.Compacted || !s.Deletes || s.MaxBatchBytes != 1048588 {
+		if s := p.Settings(); s.FlushOnAck || !s.Compacted || !s.Deletes || s.MaxBatchBytes != 1048588 {
 			t.Errorf("settings %+v", s)
 		}
 	})
 }
 
-// With flush on ack the high watermark waits for the disk, and gets there.
+// By default the high watermark waits for the disk, and gets there. flush.ms does not opt out.
 func TestFlushOnAck(t *testing.T) {
-	set := func(c *Config) { c.Defaults = map[string]string{"log.flush.interval.messages": "1"} }
+	set := func(c *Config) { c.Defaults = map[string]string{"log.flush.interval.ms": "3600000"} }
 	inBubble(t, 1, set, func(t *testing.T, n *node) {
 		n.apply(t, true, append(cluster(), topic("a"), part("a", 0, 1, 1))...)
 		n.produce(t, tpOf("a", 0), 10)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/fetcher"
 	"tidemark/internal/journal"
 	"tidemark/internal/metadata"
@@ -141,6 +142,10 @@ type node struct {
 	img   *metadata.Image
 }
 
+// flushByDefault removes the opt-out of start. Most tests keep the opt-out, because they expect a lone leader to
+// commit within produce, or lose records in a power loss.
+func flushByDefault(c *Config) { delete(c.Defaults, configdef.BrokerFlushMessages) }
+
 func start(t testing.TB, fs vfs.FS, dirs int, set func(*Config)) *node {
 	t.Helper()
 	n := &node{story: &story{}, fs: fs, epoch: 500}
@@ -150,6 +155,7 @@ func start(t testing.TB, fs vfs.FS, dirs int, set func(*Config)) *node {
 		DirFailed: func(id model.DirectoryID, left int) { n.tell("dir %d failed, %d left", id[15], left) },
 	}
 	cfg.Disks.Tuning.Cleaners = 1
+	cfg.Defaults = map[string]string{configdef.BrokerFlushMessages: configdef.NeverFlush} // see flushByDefault
 	for i := range dirs {
 		cfg.Dirs = append(cfg.Dirs, Dir{Path: fmt.Sprintf("d%d", i+1), ID: dirID(byte(i + 1))})
 	}

@@ -142,8 +142,8 @@ func newRepairHistory(t *testing.T, seed uint64, reached map[string]int) *repair
 	v.configure = func(cfg *Config) {
 		cfg.Events, cfg.LagTimeMax = repairJournal{c, cfg.Self}, 10*time.Second
 		cfg.LogsCompared, cfg.RepairsArbitrated = func() bool { return true }, func() bool { return seed%5 != 0 }
-		cfg.Defaults = map[string]string{"log.segment.bytes": "600", "log.cleaner.delete.retention.ms": "3000",
-			"log.cleaner.min.cleanable.ratio": "0.01"}
+		maps.Copy(cfg.Defaults, map[string]string{"log.segment.bytes": "600", "log.cleaner.delete.retention.ms": "3000",
+			"log.cleaner.min.cleanable.ratio": "0.01"})
 		store, err := lostfound.Open(cfg.FS, lostFoundDir, 1<<30)
 		if cfg.LostFound = store; err != nil {
 			t.Error(err)

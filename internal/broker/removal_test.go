@@ -65,7 +65,7 @@ func TestComparedImagesHideAFencing(t *testing.T) {
 
 func TestUnreadableRetentionDeletesNothing(t *testing.T) {
 	set := func(c *Config) {
-		c.Defaults = map[string]string{"log.retention.ms": "1000", "log.retention.bytes": "1"}
+		c.Defaults["log.retention.ms"], c.Defaults["log.retention.bytes"] = "1000", "1"
 	}
 	inBubble(t, 1, set, func(t *testing.T, n *node) {
 		records := append(cluster(), topic("a"), part("a", 0, 1, 1))

@@ -27,7 +27,7 @@ func set(name, key, value string) metadata.Record {
 // Settings of all brokers and of this one count from the metadata that brings
 // them, also at the first start; what is taken back leaves the weaker value.
 func TestSettingsChangeAtRunTime(t *testing.T) {
-	inBubble(t, 1, func(c *Config) { c.FetcherLoops, c.Defaults = 2, map[string]string{"message.max.bytes": "500"} },
+	inBubble(t, 1, func(c *Config) { c.FetcherLoops, c.Defaults["message.max.bytes"] = 2, "500" },
 		func(t *testing.T, n *node) {
 			n.apply(t, true, append(cluster(), set("", "num.replica.fetchers", "6"))...)
 			want(t, "at the start", n.take(), "6 fetchers")
@@ -91,9 +91,11 @@ func TestCleanupPolicy(t *testing.T) {
 
 // TestLogSettingsOfATopic gives each of them a value of its own.
 func TestLogSettingsOfATopic(t *testing.T) {
-	inBubble(t, 1, nil, func(t *testing.T, n *node) {
+	inBubble(t, 1, flushByDefault, func(t *testing.T, n *node) {
 		n.apply(t, true, append(cluster(), topic("a"), part("a", 0, 1, 1))...)
-		if got := n.at(t, "a", 0).Log().Config(); got != commitlog.DefaultConfig() {
+		defaults := commitlog.DefaultConfig()
+		defaults.FlushMessages = 1
+		if got := n.at(t, "a", 0).Log().Config(); got != defaults {
 			t.Errorf("by default %+v", got)
 		}
 		for name, value := range map[string]string{

@@ -87,7 +87,7 @@ func (b *Broker) resolveTopic(img *metadata.Image, topic string, defaults config
 		Preallocate:       v.Bool(topic, configdef.Preallocate),
 	}
 	c.log.Keep.For, c.log.Keep.Bytes = mirror.KeepDeleted(img, topic)
-	if topic == metadata.RemoteLogMetadataTopic { // replicas delete segments on the evidence of its records
+	if v.FlushesOnAck(topic) {
 		c.log.FlushMessages = 1
 	}
 	codec, recompress := codecOf(v.Text(topic, configdef.CompressionType))

@@ -35,6 +35,7 @@ type world struct {
 	grown    chan struct{}       // closed and replaced when log grows
 	machines map[model.BrokerID]*machine
 	calm     bool // nothing gets lost any more
+	flushes  bool // the brokers have not opted out
 	variant
 }
 
@@ -80,7 +81,7 @@ func newWorld(t *testing.T, seed uint64, v variant) *world {
 	cfg.ClusterID, cfg.NoOpInterval, cfg.RebalanceInterval = "bubble", time.Hour, 30*time.Second
 	w := &world{
 		t: t, begun: time.Now(), rnd: rand.New(rand.NewPCG(seed, 0)), core: controller.New(cfg), img: metadata.Empty(),
-		machines: map[model.BrokerID]*machine{}, variant: v, grown: make(chan struct{}),
+		machines: map[model.BrokerID]*machine{}, variant: v, grown: make(chan struct{}), flushes: seed%4 >= 2,
 	}
 	w.commit(w.core.Activate(w.img, 1, w.env()))
 	for id := model.BrokerID(1); id <= v.brokers; id++ {
@@ -189,6 +190,9 @@ func (w *world) boot(m *machine) {
 		}
 		c.Self, c.Fetchers, c.Epoch, c.Alter, c.Assign = m.id, l.fetchers, epoch, l, l
 		c.Disks.RestartBytes = 4 << 10
+		if w.flushes {
+			flushByDefault(c)
+		}
 		if w.configure != nil {
 			w.configure(c)
 		}

@@ -20,9 +20,13 @@ func TestConfigCheckWarnsAboutRisks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for settings, want := range map[string]string{
-		"log.retention.bytes=0":                      "almost nothing",
-		"log.retention.bytes=-1":                     "",
-		three + "offsets.topic.replication.factor=1": "one copy",
+		"log.retention.bytes=0":                           "almost nothing",
+		"log.flush.interval.messages=9223372036854775807": "opts out",
+		"log.flush.interval.messages=10000":               "opts out",
+		"log.flush.interval.messages=1":                   "",
+		"log.flush.interval.ms=1000":                      "",
+		"log.retention.bytes=-1":                          "",
+		three + "offsets.topic.replication.factor=1":      "one copy",
 		three:                                "",
 		"offsets.topic.replication.factor=1": "",
 		exposed + "tidemark.http.users=a:b":  "plain HTTP",
@@ -35,7 +39,7 @@ func TestConfigCheckWarnsAboutRisks(t *testing.T) {
 			args = append(args, "--override", s)
 		}
 		code, out, errs := run(args...)
-		for _, warning := range []string{"almost nothing", "one copy", "plain HTTP"} {
+		for _, warning := range []string{"almost nothing", "opts out", "one copy", "plain HTTP"} {
 			if code != 0 || strings.Contains(out, warning) != (warning == want) {
 				t.Errorf("%s: exit code %d, and %q is wrong or missing: %s", settings, code, warning, errs)
 			}

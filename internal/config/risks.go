@@ -1,6 +1,10 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+
+	"tidemark/internal/configdef"
+)
 
 // RiskWarnings names valid settings that endanger records or passwords.
 func (c *Config) RiskWarnings() (warnings []string) {
@@ -10,6 +14,10 @@ func (c *Config) RiskWarnings() (warnings []string) {
 	}
 	if key := "log.retention.bytes"; c.Broker && v.int64(key) == 0 {
 		warn(key, "keeps almost nothing, because every retention check deletes the committed records; use -1 for no size limit")
+	}
+	if key := configdef.BrokerFlushMessages; c.Broker && v.int64(key) > 1 {
+		warn(key, "opts out of flushing before acknowledging, so a power loss can lose acks=all records; remove the setting "+
+			"unless you accept that")
 	}
 	// A dedicated broker cannot tell from its voters how many brokers there are.
 	if key := "offsets.topic.replication.factor"; c.Broker && c.Controller && len(c.Voters) > 1 && v.int64(key) == 1 {

@@ -1,5 +1,14 @@
 package configdef
 
+import "tidemark/internal/metadata"
+
+const (
+	// BrokerFlushMessages is the broker setting from which topics inherit flush.messages.
+	BrokerFlushMessages = "log.flush.interval.messages"
+	// NeverFlush is Kafka's default for flush.messages, and the usual value for opting out of flushing.
+	NeverFlush = "9223372036854775807"
+)
+
 // minISRMax keeps a stored min.insync.replicas within an int on every platform.
 const minISRMax = 1 << 20
 
@@ -16,4 +25,10 @@ func (v View) Deletes(topic string) bool {
 // Compacts reports whether a topic's cleanup policy includes compaction.
 func (v View) Compacts(topic string) bool {
 	return v.Contains(topic, CleanupPolicy, "compact")
+}
+
+// FlushesOnAck reports whether a topic's replicas acknowledge only records that are on disk. The remote log metadata cannot
+// opt out, because replicas delete segments on the evidence of its records.
+func (v View) FlushesOnAck(topic string) bool {
+	return topic == metadata.RemoteLogMetadataTopic || v.Int(topic, FlushMessages) == 1
 }

@@ -69,7 +69,7 @@ const (
 	CodeTransactionOpen        Code = "TRANSACTION_OPEN"
 	CodeTransactionHanging     Code = "TRANSACTION_HANGING"
 	CodePartialCommit          Code = "TRANSACTION_PARTIAL_COMMIT"
-	CodeTransactionsUnflushed  Code = "TRANSACTIONS_NOT_FLUSHED"
+	CodeTopicsUnflushed        Code = "TOPICS_NOT_FLUSHED"
 	CodeHTTPExposed            Code = "HTTP_EXPOSED"
 	CodeAuthorizerMissing      Code = "AUTHORIZER_MISSING"
 	CodeSuddenRetention        Code = "RETENTION_SUDDEN"

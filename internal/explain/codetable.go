@@ -90,9 +90,8 @@ var codeTable = []codeRow{
 		meaning: "a partition has an open transaction that no coordinator will end"},
 	{code: CodePartialCommit,
 		meaning: "a transaction may be [committed in only some partitions](../operations/transactions.md#after-a-power-loss)"},
-	{code: CodeTransactionsUnflushed,
-		meaning: "topics have `flush.messages=1`, but the internal topics that [transactions " +
-			"need](../concepts/durability.md#transactions-and-exactly-once) do not"},
+	{code: CodeTopicsUnflushed,
+		meaning: "topics have [opted out of flushing](../concepts/durability.md#opting-out), so a power loss can lose `acks=all` records"},
 	{code: CodeHTTPExposed,
 		meaning: "the admin API of a secured cluster is reachable from other machines and [ignores " +
 			"ACLs](../operations/authorization.md#admin-api)"},

@@ -5,7 +5,7 @@ package explain
 var conditions = []func(*inquiry){
 	checkMixedQuorum, checkUnreadableMetadata, checkDeadLetterLevel,
 	checkUncleanElections, checkLostRecords, checkRecreatedPartitions, checkOlderDirectories, checkBestLogElections,
-	checkTransactions, checkPartialCommits, checkTransactionFlushing,
+	checkTransactions, checkPartialCommits, checkFlushing,
 	checkSafetyRules, checkSystemTopicConfigs, checkCapabilities, checkMinRacks,
 	checkDiskSpace, checkInternalReplication, checkRackSpread, checkHotPartitions, checkEmptyBrokers,
 	checkStrays, checkThrottleConfigs, checkMinISR, checkLeaderBalance, checkHTTPExposure, checkControllerAuthorizers,

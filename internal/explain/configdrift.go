@@ -44,7 +44,7 @@ var comparedConfigs = []comparedConfig{
 
 // ComparedConfigs lists the settings that a node's report must include. None is a secret.
 func ComparedConfigs() []string {
-	names := []string{sessionTimeout, txnFactor, defaultFactor, brokerFlushMessages}
+	names := []string{sessionTimeout, txnFactor, defaultFactor, configdef.BrokerFlushMessages}
 	for _, c := range comparedConfigs {
 		names = append(names, c.name)
 	}
@@ -61,9 +61,9 @@ func (q *inquiry) config(id model.BrokerID, name string) string {
 }
 
 // configsOf is a node's view of the ComparedConfigs.
-func (q *inquiry) configsOf(id model.BrokerID) configdef.View {
-	view := configdef.View{Image: q.Image, Node: id}
-	if n := q.Nodes[id]; n != nil {
+func (e *Evidence) configsOf(id model.BrokerID) configdef.View {
+	view := configdef.View{Image: e.Image, Node: id}
+	if n := e.Nodes[id]; n != nil {
 		view.Static = n.Configs
 	}
 	return view

@@ -19,8 +19,8 @@ func TestApacheKafkaFindingsNeedFetchedValues(t *testing.T) {
 		"not compacted":      {func(e *Evidence) { e.set(offsetsTopic, "cleanup.policy", "delete") }, []Code{CodeInternalRetention}},
 		"the throttle rates were not read": {func(e *Evidence) { e.set("orders", "leader.replication.throttled.replicas", "*") },
 			nil},
-		"the internal topics' flushing was not read": {func(e *Evidence) { e.set("orders", "flush.messages", "1") }, nil},
-		"no controller responded":                    {func(e *Evidence) { e.Quorum.Leader = model.NoBroker }, []Code{CodeNoController}},
+		"Kafka does not flush by default": {func(e *Evidence) { e.set("orders", "flush.messages", "1000") }, nil},
+		"no controller responded":         {func(e *Evidence) { e.Quorum.Leader = model.NoBroker }, []Code{CodeNoController}},
 	} {
 		topics := map[string][][]model.BrokerID{"orders": {{1, 2, 3}}}
 		for _, system := range model.SystemTopics {

@@ -190,8 +190,7 @@ func phaseText(phase, who string) (text, advice string) { // flat switch
 	case "return":
 		return "for the network round trip to broker " + who, "Check that broker's load and the network path to it."
 	case "flush":
-		return "for broker " + who + " to flush them",
-			"Check that broker's disk, or unset flush.messages and rely on replication for durability."
+		return "for broker " + who + " to flush them", "Check the fsync latency of that broker's disk."
 	case "left":
 		return "for broker " + who + " to be removed from the ISR", "Check tidemark events or that broker's log for why it left the ISR."
 	}

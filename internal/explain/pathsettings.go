@@ -134,6 +134,11 @@ func (q *inquiry) changeOnPath(f *draft) (c Change, setting string, found bool) 
 // adviseRevert has a command for a dynamic config whose previous value is known.
 func (q *inquiry) adviseRevert(f *draft, c Change) {
 	f.Advice, f.Command = "Undo that change, unless it is worth the delay.", ""
+	if c.Old == "" && (c.Setting == configdef.FlushMessages.Name || c.Setting == configdef.BrokerFlushMessages) {
+		// Unsetting it changes nothing, or silently inherits an opt-out.
+		f.Advice = "Check the fsync latency of the disks. Flushing lets acknowledged records survive a power loss."
+		return
+	}
 	target := c.configFlag()
 	valuesKnown := !c.ValuesUnknown && c.Old != c.New && !isPlaceholder(c.Old)
 	if c.Kind != "" || target == "" || !valuesKnown {

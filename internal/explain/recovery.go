@@ -151,8 +151,8 @@ func checkBestLogElections(q *inquiry) {
 		Sentence: fmt.Sprintf("%s recovered from the best log after an unclean shutdown of all in-sync replicas",
 			count(len(events), "partition was", "partitions were")),
 		About: Subject{Partitions: len(events), Partition: first},
-		Advice: "A process crash loses nothing. If every replica lost power, records acknowledged in the last seconds may be " +
-			"missing without a trace; flush.messages=1 prevents that. " +
+		Advice: "A process crash loses nothing. If every replica lost power, topics with flush.messages above 1 may lack " +
+			"the records of the last seconds without a trace. " +
 			"If the disks were restored from a backup, all newer records are lost."}, nil)
 }
 

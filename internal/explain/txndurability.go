@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"tidemark/internal/configdef"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/legible"
 	"tidemark/internal/metadata"
@@ -57,15 +56,16 @@ func checkPartialCommits(q *inquiry) {
 			strings.Join(names[:min(len(names), groupsNamed)], ", ")),
 		Evidence: evidence,
 		Advice: "The producer may have committed before the outage, and other partitions may have that commit. Check the " +
-			"application's output for missing or duplicate records; a read_uncommitted consumer still receives the aborted ones. " +
-			"To prevent this, set flush.messages=1 on the transactions' topics and on the internal topics.",
-		Command: q.flushCommand(q.unflushedInternalTopics())}
+			"application's output for missing or duplicate records; a read_uncommitted consumer still receives the aborted ones."}
 	if len(committed) > 0 {
 		f.Sentence = fmt.Sprintf("After a loss of records, %s may be partially committed: %s",
 			count(len(names), "transaction", "transactions"), strings.Join(names[:min(len(names), groupsNamed)], ", "))
 		f.Advice = "A partition that lost a commit marker got it again, but may lack the transaction's last records. " +
-			"Check the application's output for missing or duplicate records. " +
-			"To prevent this, set flush.messages=1 on the transactions' topics and on the internal topics."
+			"Check the application's output for missing or duplicate records."
+	}
+	if unflushed := q.UnflushedTopics(); len(unflushed) > 0 {
+		f.Advice += " To prevent this, set flush.messages=1 on the transactions' topics and on the internal topics."
+		f.Command = q.flushCommand(slices.DeleteFunc(unflushed, func(t string) bool { return !decidesTransactions(t) }))
 	}
 	if len(names) > groupsNamed {
 		f.Sentence += " and others"
@@ -76,28 +76,8 @@ func checkPartialCommits(q *inquiry) {
 	q.add(f, nil)
 }
 
-const brokerFlushMessages = "log.flush.interval.messages"
-
-// flushesEveryWrite reports whether a topic has flush.messages=1 on every broker that reported.
-func (q *inquiry) flushesEveryWrite(topic string) bool {
-	if v := (configdef.View{Image: q.Image}).Resolve(topic, configdef.FlushMessages.Key); v.Source == configdef.Topic {
-		return v.Text == "1"
-	}
-	flushes := false
-	for _, id := range q.activeBrokers() {
-		v := strings.TrimSpace(q.config(id, brokerFlushMessages))
-		if v != "" && v != "1" {
-			return false
-		}
-		flushes = flushes || v == "1"
-	}
-	return flushes
-}
-
-func (q *inquiry) unflushedInternalTopics() []string {
-	return slices.DeleteFunc([]string{metadata.TransactionStateTopic, offsetsTopic}, func(t string) bool {
-		return q.Image.Topics.ByName.Get(t) == nil || !q.knowsConfigs(t) || q.flushesEveryWrite(t)
-	})
+func decidesTransactions(topic string) bool {
+	return topic == metadata.TransactionStateTopic || topic == offsetsTopic
 }
 
 func (q *inquiry) flushCommand(topics []string) string {
@@ -106,35 +86,4 @@ func (q *inquiry) flushCommand(topics []string) string {
 		commands = append(commands, fmt.Sprintf("tidemark config set %s --topic %s flush.messages=1", q.bootstrap(), legible.ShellWord(t)))
 	}
 	return strings.Join(commands, "; ")
-}
-
-// checkTransactionFlushing reports a cluster that uses transactions and flushes records, but not
-// what decides their outcome. A cluster that flushes nothing has chosen to rely on replication.
-func checkTransactionFlushing(q *inquiry) {
-	if !q.wholeCluster() || q.Image.Topics.ByName.Get(metadata.TransactionStateTopic) == nil {
-		return
-	}
-	unflushed, example := q.unflushedInternalTopics(), ""
-	if len(unflushed) == 0 {
-		return
-	}
-	byDefault := q.flushesEveryWrite("")
-	for name := range q.Image.Topics.ByName.Keys() {
-		_, set := q.Image.Configs.Get(metadata.Resource{Type: metadata.TopicResource, Name: name})["flush.messages"]
-		if name == metadata.RemoteLogMetadataTopic { // the brokers set it, whatever the operator wants
-			continue
-		}
-		if (example == "" || name < example) && (set && q.flushesEveryWrite(name) || !set && byDefault) {
-			example = name
-		}
-	}
-	if example != "" {
-		q.addRisk(draft{Code: CodeTransactionsUnflushed, Culprit: named(OfTopic, unflushed[0]), Never: true,
-			Sentence: fmt.Sprintf("Transactions may not survive a power loss of the cluster: "+
-				"flush.messages=1 is set for %s, but not for %s",
-				example, strings.Join(unflushed, " and ")),
-			Evidence: map[string]any{"unflushed": strings.Join(unflushed, ", "), "example": example},
-			Advice:   "A commit could be lost or become partial. Exactly-once processing also needs the internal topics flushed:",
-			Command:  q.flushCommand(unflushed)})
-	}
 }

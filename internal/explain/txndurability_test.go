@@ -10,43 +10,6 @@ import (
 	"tidemark/internal/model"
 )
 
-func TestTransactionFlushing(t *testing.T) {
-	const state = metadata.TransactionStateTopic
-	for _, c := range []struct {
-		name         string
-		transactions bool
-		topics       map[string]string // flush.messages
-		brokers      string
-		want         string
-	}{
-		{"defaults", true, nil, "", ""},
-		{"no transactions", false, map[string]string{"t": "1"}, "", ""},
-		{"data only", true, map[string]string{"t": "1"}, "", "for t, but not for __transaction_state and __consumer_offsets"},
-		{"without offsets", true, map[string]string{"t": "1", state: "1"}, "", "but not for __consumer_offsets"},
-		{"all topics", true, map[string]string{"t": "1", state: "1", offsetsTopic: "1"}, "", ""},
-		{"broker default", true, nil, "1", ""},
-		{"overridden", true, map[string]string{state: "1000"}, "1", "but not for __transaction_state."},
-	} {
-		topics := map[string][][]model.BrokerID{"t": {{1, 2}}, offsetsTopic: {{2, 3}}}
-		if c.transactions {
-			topics[state] = [][]model.BrokerID{{3, 1}}
-		}
-		e := cluster(topics)
-		for name, v := range c.topics {
-			e.Image.Configs.Set(metadata.Resource{Type: metadata.TopicResource, Name: name}, map[string]string{
-				"flush.messages": v, "cleanup.policy": "compact"})
-		}
-		for _, n := range e.Nodes {
-			n.Configs = map[string]string{brokerFlushMessages: c.brokers}
-		}
-		got := explained(t, e, Scope{}).Findings
-		if c.want == "" && len(got) > 0 || c.want != "" &&
-			(len(got) != 1 || !strings.Contains(got[0].Sentence, c.want) || got[0].Severity != Note || !got[0].Risk) {
-			t.Errorf("%s: %+v", c.name, got)
-		}
-	}
-}
-
 func TestPartialCommitFinding(t *testing.T) {
 	for age, want := range map[time.Duration][]Severity{0: {Warning}, uncleanWindow: {Note}, report.LossWindow: nil} {
 		e := cluster(map[string][][]model.BrokerID{"t": {{1, 2}}, "other": {{2, 3}}, metadata.TransactionStateTopic: {{3, 1}}})
@@ -61,6 +24,18 @@ func TestPartialCommitFinding(t *testing.T) {
 		}
 		if other := explained(t, e, Scope{Topic: "other"}).Findings; len(other) > 0 {
 			t.Errorf("reported for another topic: %v", other)
+		}
+	}
+}
+
+func TestPartialCommitAdvisesFlushingOnlyAfterAnOptOut(t *testing.T) {
+	for value, want := range map[string]string{"1": "", "1000": "--topic __transaction_state flush.messages=1"} {
+		e := cluster(map[string][][]model.BrokerID{"t": {{1, 2}}, metadata.TransactionStateTopic: {{3, 1}}})
+		e.set(metadata.TransactionStateTopic, "flush.messages", value)
+		e.Nodes[1].PartialCommits = []report.PartialCommit{{At: e.At, ProducerID: 9, Aborted: []report.TxnPartition{{Topic: "t"}}}}
+		got := explained(t, e, Scope{Topic: "t"}).Findings
+		if len(got) != 1 || !strings.HasSuffix(got[0].Command, want) || strings.Contains(got[0].Advice, "flush") != (want != "") {
+			t.Errorf("flush.messages=%s: %+v", value, got)
 		}
 	}
 }

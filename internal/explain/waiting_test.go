@@ -178,7 +178,11 @@ func TestCauseOfWaiting(t *testing.T) {
 		{"a flush setting was changed", func(e *Evidence) {
 			e.allWait("flush")
 			e.Changes = []Change{{At: e.At.Add(-22 * time.Second), Of: "topic t", Setting: "flush.messages", New: "1"}}
-		}, "WRITES_WAIT setting flush.messages: setting disk", "config unset --bootstrap-server h1:9092 --topic=t flush.messages"},
+		}, "WRITES_WAIT setting flush.messages: setting disk", none},
+		{"an opt-out of flushing was ended", func(e *Evidence) {
+			e.allWait("flush")
+			e.Changes = []Change{{At: e.At.Add(-22 * time.Second), Of: "topic t", Setting: "flush.messages", Old: "1000", New: "1"}}
+		}, "WRITES_WAIT setting flush.messages: setting disk", "config set --bootstrap-server h1:9092 --topic=t flush.messages=1000"},
 		{"reverting retention would delete records", func(e *Evidence) {
 			e.allWait("append")
 			e.Changes = []Change{{At: e.At.Add(-22 * time.Second), Of: "topic t", Setting: "retention.ms", Old: "1", New: "99"}}

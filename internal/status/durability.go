@@ -38,6 +38,8 @@ type TopicDurability struct {
 	MinRacks int `json:"minRacks"` // in effect
 	// Tolerance is that of what-if, except that Disks counts only Copies.
 	Tolerance forecast.Tolerance `json:"tolerance"`
+	// Unflushed means that the topic has opted out of flushing, so a power loss can lose acknowledged records.
+	Unflushed bool `json:"unflushed,omitempty"`
 	// RemoteOnly counts the offsets that no in-sync replica has on its disk.
 	RemoteOnly int64 `json:"remoteOnly"`
 	// ScrubbedAt is the oldest among the in-sync replicas; zero if one has none.
@@ -131,7 +133,13 @@ func (c *Collector) durability(ctx context.Context, topic string, m *mask.Mask) 
 			hidden++
 		}
 	}
-	nodes := c.Evidence().Nodes
+	evidence := c.Evidence()
+	nodes := evidence.Nodes
+	for _, name := range evidence.UnflushedTopics() {
+		if t := topics[name]; t != nil {
+			t.Unflushed = true
+		}
+	}
 	for _, p := range c.placed(img) {
 		if t := topics[p.tp.Topic]; t != nil {
 			t.addPartition(&p, copiesOf(img, &p, logs), nodes[p.Leader])

@@ -68,7 +68,7 @@ func changesClocks(k *kind) bool { return k.name == clockKinds[0].name || k.name
 // fillAgingTopic writes records to a partition with a replica on every node, and returns the check that all
 // replicas still begin with them.
 func (s *scene) fillAgingTopic() (check func()) {
-	cluster.CreateTopic(s.t, s.c.Bootstrap(), agingTopic, 1, 5, map[string]string{"retention.ms": "86400000", "flush.messages": "1"})
+	cluster.CreateTopic(s.t, s.c.Bootstrap(), agingTopic, 1, 5, map[string]string{"retention.ms": "86400000"})
 	cl := cluster.Client(s.t, s.c.Bootstrap(), clients...)
 	for i := range agingRecords {
 		if err := cl.ProduceSync(s.t.Context(), &kgo.Record{Topic: agingTopic, Value: fmt.Append(nil, i)}).FirstErr(); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/commitlog"
+	"tidemark/internal/configdef"
 	"tidemark/internal/model"
 	"tidemark/internal/record"
 	"tidemark/internal/vfs"
@@ -45,8 +46,8 @@ type diskSurvey struct {
 	onDisk     map[entry]bool
 }
 
-// ledger produces with acks=all and checks the durability contract: with flush.messages=1
-// no acknowledged record is lost, and otherwise only one that a power cut left on no disk.
+// ledger produces with acks=all and checks the durability contract: with default settings no acknowledged record is lost.
+// A topic that has opted out of flushing may lose only a record that a power cut left on no disk.
 type ledger struct {
 	t       *testing.T
 	c       *cluster.Cluster
@@ -61,9 +62,9 @@ type ledger struct {
 func startLedger(t *testing.T, c *cluster.Cluster) *ledger {
 	l := &ledger{t: t, c: c}
 	rf := int16(min(3, len(c.Nodes)))
-	cluster.CreateTopic(t, c.Bootstrap(), flushedTopic, ledgerPartitions, rf,
-		map[string]string{"flush.messages": "1", "segment.ms": "20000"})
-	cluster.CreateTopic(t, c.Bootstrap(), unflushedTopic, ledgerPartitions, rf, map[string]string{"segment.ms": "20000"})
+	cluster.CreateTopic(t, c.Bootstrap(), flushedTopic, ledgerPartitions, rf, map[string]string{"segment.ms": "20000"})
+	cluster.CreateTopic(t, c.Bootstrap(), unflushedTopic, ledgerPartitions, rf,
+		map[string]string{"flush.messages": configdef.NeverFlush, "segment.ms": "20000"})
 	// An idempotent producer would stop at the sequence gap that a permitted loss leaves.
 	cl := cluster.Client(t, c.Bootstrap(), append([]kgo.Opt{kgo.DisableIdempotentWrite(), kgo.MaxBufferedRecords(300),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),

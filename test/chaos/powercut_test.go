@@ -2,12 +2,9 @@ package chaos
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -30,33 +27,11 @@ var powerCutKinds = []kind{
 	{"power cut of all nodes", nobody, nobody, func(s *scene, f fault) func() { return s.cutPower(f, 5) }},
 }
 
-// cutPower exposes the metadata and the ledger's topics to a power cut. The other
-// workloads tolerate no loss, so their segments are flushed first.
+// cutPower exposes all workloads to a power cut. Only the ledger's unflushed topic tolerates a loss.
 func (s *scene) cutPower(f fault, count int) func() {
 	nodes := s.nodes(f.order[:count])
 	restart := s.kill(nodes)
 	s.say("power cut of %v", ids(nodes))
-	topics := []string{s.load.Topic, s.bank.Topic, "__transaction_state"}
-	if s.queue != nil {
-		topics = append(topics, s.queue.Topic, "__consumer_offsets", "__share_group_state")
-	}
-	if s.tiering != nil {
-		topics = append(topics, tieredTopic)
-	}
-	for _, w := range s.passing {
-		topics = append(topics, w.Topic)
-	}
-	for _, n := range nodes {
-		for _, topic := range topics {
-			segments, _ := filepath.Glob(filepath.Join(n.Dir, topic+"-*", "*.log")) // the pattern is valid
-			for _, name := range segments {
-				file, err := os.Open(name)
-				if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
-					s.t.Fatal(err)
-				}
-			}
-		}
-	}
 	s.ledger.cutPower(nodes)
 	return restart
 }

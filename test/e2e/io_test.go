@@ -96,7 +96,7 @@ func TestDiskErrors(t *testing.T) {
 	eio := func(op faultsys.Op, times int) faultsys.Rule {
 		return faultsys.Rule{Ops: op, Errno: syscall.EIO, Times: times}
 	}
-	d := newBadDisk(t, "log.flush.interval.messages=1")
+	d := newBadDisk(t)
 	for i, tt := range []struct {
 		name  string
 		leads bool
@@ -147,7 +147,7 @@ func TestDiskErrors(t *testing.T) {
 // its partitions wait, those of the other directory don't; a follower that syncs
 // too slowly leaves the in-sync set there, and only there, and comes back.
 func TestSlowDisk(t *testing.T) {
-	d := newBadDisk(t, "log.flush.interval.messages=1")
+	d := newBadDisk(t)
 	for i, tt := range []struct {
 		name          string
 		order, others []int // replicas of the slow topic and of the one beside it

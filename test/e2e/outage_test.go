@@ -21,13 +21,20 @@ import (
 	"tidemark/test/wait"
 )
 
-// These tests shorten segment files to leave exactly the logs that a power loss can leave.
+// These tests shorten segment files to leave exactly the logs that a power loss can leave after an opt-out of flushing.
 // Real power cuts are in test/chaos.
 
 var withoutELR = []string{"--feature", "eligible.leader.replicas.version=0"}
 
-// crashedCluster acknowledges 120 records on all nodes, then kills them all.
+// crashedCluster is crashAfterWrites for brokers that have opted out of flushing.
 func crashedCluster(t *testing.T, o cluster.Options, checkpointed bool) *cluster.Cluster {
+	t.Helper()
+	o.Settings = append(o.Settings, cluster.NoFlush)
+	return crashAfterWrites(t, o, checkpointed)
+}
+
+// crashAfterWrites acknowledges 120 records on all nodes, then kills them all.
+func crashAfterWrites(t *testing.T, o cluster.Options, checkpointed bool) *cluster.Cluster {
 	t.Helper()
 	interval := map[bool]string{true: "100", false: "3600000"}[checkpointed]
 	o.Settings = append(slices.Concat(quick, o.Settings), "replica.high.watermark.checkpoint.interval.ms="+interval)
@@ -220,8 +227,7 @@ func TestOutageWithFlushOnAck(t *testing.T) {
 	for _, returning := range []int{3, 2} {
 		t.Run(fmt.Sprint(returning, " nodes return"), func(t *testing.T) {
 			t.Parallel()
-			c := crashedCluster(t, cluster.Options{Nodes: 3, Settings: []string{"log.flush.interval.messages=1",
-				"replica.lag.time.max.ms=3600000"}}, false)
+			c := crashAfterWrites(t, cluster.Options{Nodes: 3, Settings: []string{"replica.lag.time.max.ms=3600000"}}, false)
 			startTogether(c.Nodes[:returning]...)
 			cluster.WaitISR(t, c.Bootstrap(), "orders", returning, healed)
 			// No timer and no append may be needed to make the records visible.

@@ -45,7 +45,7 @@ func onlyFirstIsController(id int) string {
 
 // losePower crashes three nodes after the group has consumed 120 offsets. Their logs then end at the given offsets.
 func losePower(t *testing.T, ends ...int) emergency {
-	e := newEmergency(t, cluster.Options{Nodes: 3})
+	e := newEmergency(t, cluster.Options{Nodes: 3, Settings: []string{cluster.NoFlush}})
 	e.Expect(cluster.RecordLoss)
 	cluster.CreateAssigned(t, e.brokers(), "orders", 1, 2, 3)
 	e.Produce(0, 1) // and a marker

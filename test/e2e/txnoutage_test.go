@@ -15,7 +15,8 @@ import (
 )
 
 func txnOutageCluster(t *testing.T, o cluster.Options) *cluster.Cluster {
-	o.Settings = slices.Concat(quick, o.Settings, []string{"transaction.state.log.num.partitions=3", "offsets.topic.num.partitions=2"})
+	o.Settings = slices.Concat(quick, o.Settings, []string{cluster.NoFlush, "transaction.state.log.num.partitions=3",
+		"offsets.topic.num.partitions=2"})
 	return cluster.New(t, o)
 }
 
@@ -66,7 +67,7 @@ func TestCoordinatorsRecoverFromLostLogTails(t *testing.T) {
 	}
 	reported := func() error {
 		out, _ := cluster.TryRun(t, "", "explain", "--bootstrap-server", c.Bootstrap(), "-o", "json")
-		for _, want := range []string{"TRANSACTION_PARTIAL_COMMIT", "7 transactions were aborted", "TRANSACTIONS_NOT_FLUSHED"} {
+		for _, want := range []string{"TRANSACTION_PARTIAL_COMMIT", "7 transactions were aborted", "TOPICS_NOT_FLUSHED"} {
 			if !strings.Contains(out, want) {
 				return fmt.Errorf("explain lacks %q:\n%s", want, out)
 			}
@@ -185,7 +186,7 @@ func TestCoordinatorsRecoverFromAPowerCut(t *testing.T) {
 	// The printed command cannot undo a partial commit. It promises that the next power cut causes none.
 	runPrinted(t, c.Node(1), explain.CodePartialCommit)
 	for _, n := range c.Nodes {
-		awaitAnswer(t, n, lacksCode(explain.CodeTransactionsUnflushed))
+		awaitAnswer(t, n, lacksCode(explain.CodeTopicsUnflushed))
 	}
 	cluster.CreateTopic(t, c.Bootstrap(), "payments", 1, 3, map[string]string{"flush.messages": "1"})
 	p := cluster.NewTxnProducer(t, c.Bootstrap(), "pay")

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/cluster"
 	"tidemark/test/level"
 	"tidemark/test/virtual"
 )
@@ -41,7 +42,7 @@ func TestStaleReplicaTiesWithTheAnchor(t *testing.T) {
 	for name, start := range map[string]int64{"some deleted": 2, "all deleted": 3} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-				s := newScript(t)
+				s := newScript(t, cluster.NoFlush)
 				s.create(2, s.a, s.b, s.c)
 				s.write(kgo.AllISRAcks(), "first", "second", "third")
 				s.settle()
@@ -56,7 +57,7 @@ func TestStaleReplicaTiesWithTheAnchor(t *testing.T) {
 func TestDivergedLogIsLongerThanAnEmptyAnchor(t *testing.T) {
 	level.Long(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t)
+		s := newScript(t, cluster.NoFlush)
 		s.create(1, s.a, s.b)
 		s.write(kgo.AllISRAcks(), "first")
 		s.settle()
@@ -74,7 +75,7 @@ func TestDivergedLogIsLongerThanAnEmptyAnchor(t *testing.T) {
 func TestDivergedCompactedLogIsLongerThanTheAnchor(t *testing.T) {
 	level.Integration(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t, "log.cleanup.policy=compact")
+		s := newScript(t, cluster.NoFlush, "log.cleanup.policy=compact")
 		s.create(2, s.a, s.b)
 		s.wantNoLoss(func() {
 			fetches := s.hold(s.b, isReplicaFetch)

@@ -14,10 +14,10 @@
 // replication factor, minimum ISR, compaction and flushing. Half of the seeds also run the applications. These tolerate no
 // loss, so the configs of their topics and of the internal topics limit the faults:
 //
-//	seeds       configs                  a round may destroy
-//	an eighth   none                     no copy of a record
-//	a quarter   min.insync.replicas=2    one copy
-//	an eighth   also flush.messages=1    one copy, or the page caches of all nodes
+//	seeds       configs                                a round may destroy
+//	an eighth   no flushing                            no copy of a record
+//	a quarter   no flushing, min.insync.replicas=2     one copy
+//	an eighth   min.insync.replicas=2                  one copy, or the page caches of all nodes
 //
 // The other half are fragile: they run only the ledger, whose topics may have one replica, or require all replicas or two
 // racks. Their rounds may destroy any page caches, repeatedly. A round overlaps up to four actions (plan_test.go), or eight
@@ -32,7 +32,7 @@
 // docs/internals/safety.md. At the end of a history, every incident must end.
 //
 // The ledger reads all disks before and after each power loss. A committed record may be lost only if the power loss destroyed
-// its last copy, and never with flush.messages=1. There are two exceptions, whose records must be in lost-found:
+// its last copy, and only in a topic that has opted out of flushing. There are two exceptions, whose records must be in lost-found:
 //
 //   - An unclean election was requested for the partition.
 //   - A power loss destroyed a copy, and no eligible replica is known to have another. The remaining copies conflict with a

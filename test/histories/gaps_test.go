@@ -27,7 +27,7 @@ func (s *script) wantKnownLoss(value string, steps func()) {
 func TestGapBestLogElectionDuringARebuild(t *testing.T) {
 	level.Long(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t, "log.cleanup.policy=compact", "log.roll.ms=1000", "log.cleaner.min.cleanable.ratio=0.01",
+		s := newScript(t, cluster.NoFlush, "log.cleanup.policy=compact", "log.roll.ms=1000", "log.cleaner.min.cleanable.ratio=0.01",
 			"log.cleaner.delete.retention.ms=1000", "tidemark.tombstone.hold.max.ms=1000")
 		s.create(1, s.a, s.b)
 		s.wantKnownLoss("first", func() {

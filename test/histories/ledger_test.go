@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/model"
 )
 
@@ -91,8 +92,8 @@ func (t *ledgerTopic) configs() map[string]*string {
 	if t.compacted {
 		configs["cleanup.policy"], configs["min.cleanable.dirty.ratio"] = new("compact,delete"), new("0.01")
 	}
-	if t.flushed {
-		configs["flush.messages"] = new("1")
+	if !t.flushed {
+		configs["flush.messages"] = new(configdef.NeverFlush)
 	}
 	return configs
 }

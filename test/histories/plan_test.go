@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/test/chaos"
 	"tidemark/test/virtual"
 )
@@ -37,8 +38,8 @@ func (d durability) configs() map[string]*string {
 	if d >= replicated {
 		configs["min.insync.replicas"] = new("2")
 	}
-	if d == flushed {
-		configs["flush.messages"] = new("1")
+	if d != flushed {
+		configs["flush.messages"] = new(configdef.NeverFlush)
 	}
 	return configs
 }

@@ -20,8 +20,8 @@ import (
 )
 
 // newRepairScript scrubs every second, and keeps a follower in the ISR while its fetches are held.
-func newRepairScript(t *testing.T) *script {
-	s := newScript(t, "tidemark.scrub.bytes.per.second=1073741824", "replica.lag.time.max.ms=120000")
+func newRepairScript(t *testing.T, settings ...string) *script {
+	s := newScript(t, append(settings, "tidemark.scrub.bytes.per.second=1073741824", "replica.lag.time.max.ms=120000")...)
 	s.Expect(cluster.Corruption)
 	return s
 }
@@ -47,7 +47,7 @@ func (s *script) giveUp() {
 func TestBestLogElectionDuringARepair(t *testing.T) {
 	level.Long(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newRepairScript(t)
+		s := newRepairScript(t, cluster.NoFlush)
 		s.create(1, s.a, s.b, s.c)
 		s.Expect(cluster.UnflushedFiles, `below its own high watermark`)
 		s.Expect(cluster.RecordLoss)

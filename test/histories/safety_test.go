@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/metadata"
 	"tidemark/internal/ops"
+	"tidemark/test/cluster"
 	"tidemark/test/level"
 	"tidemark/test/virtual"
 	"tidemark/test/wait"
@@ -183,7 +184,7 @@ func TestCommitWhileELRIsDisabled(t *testing.T) {
 func TestELRIsEnabledAgainDuringAnOutage(t *testing.T) {
 	level.Long(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t)
+		s := newScript(t, cluster.NoFlush)
 		s.create(2, s.a, s.b)
 		s.wantNoLoss(func() {
 			s.divergeAndCrash()
@@ -292,7 +293,7 @@ func (s *script) divergeAndCrash() {
 func TestDivergedLogHasTheHighestEpoch(t *testing.T) {
 	level.Long(t)
 	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
-		s := newScript(t)
+		s := newScript(t, cluster.NoFlush)
 		s.create(2, s.a, s.b)
 		s.wantNoLoss(s.divergeAndCrash)
 	})

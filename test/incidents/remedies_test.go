@@ -49,7 +49,6 @@ var remedyTests = []remedyTest{
 	{"create-topic", "deleted-topic", createsTopic},
 	{"resume-mirror", "stalled-source", resumesMirror},
 	{"restore-safety", "healthy", restoresSafety},
-	{"flush-transactions", "healthy", flushesTransactions},
 	{"reset-share-group", "healthy", resetsShareGroup},
 	{"isolate-slow-leader", "slow-disk:rack", isolatesLeader},
 	{"isolate-spares-overload", "skewed-leaders:1", keepsOverloadedLeader},
@@ -414,18 +413,6 @@ func restoresSafety(w *world, _ trigger) {
 	if _, err := w.admin.DeleteTopic(interrupted, offsets); err == nil {
 		w.t.Error("a client has deleted", offsets)
 	}
-}
-
-func flushesTransactions(w *world, _ trigger) {
-	w.setConfig("--topic "+orders, "flush.messages=1")
-	client := cluster.Client(w.t, w.Bootstrap(), kgo.TransactionalID("pay"))
-	defer client.Close()
-	_, _, err := client.ProducerID(interrupted) // creates the internal topic
-	w.must(err)
-	w.follow("TRANSACTIONS_NOT_FLUSHED", "flush.messages=1")
-	w.awaitCleared("TRANSACTIONS_NOT_FLUSHED")
-	w.wantConfig("__transaction_state", "flush.messages", "1")
-	w.wantConfig("__consumer_offsets", "flush.messages", "1")
 }
 
 func resetsShareGroup(w *world, _ trigger) {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"tidemark/internal/configdef"
 	"tidemark/test/cluster"
 	"tidemark/test/faultsys"
 )
@@ -54,14 +55,21 @@ func throttledMove(side string) func(*world, injection) trigger {
 	}
 }
 
-// flushEveryWrite has disks whose syncs were always slow, which is harmless until every write needs one.
+// flushEveryWrite ends an opt-out of flushing. The disks' syncs were always slow, which is harmless until every write needs one.
 func flushEveryWrite(w *world, in injection) trigger {
+	const optOut = "flush.messages=" + configdef.NeverFlush
+	if in.scope == allBrokers {
+		w.setConfig("--topic "+orders, optOut)
+	} else {
+		w.setConfig("--cluster", cluster.NoFlush)
+	}
 	for _, n := range w.Nodes {
 		w.disks[n.ID].Add(faultsys.Rule{Ops: faultsys.Sync, Path: filepath.Join(n.Dir, orders), Delay: 200 * time.Millisecond})
 	}
 	return func() func() {
 		if in.scope == allBrokers {
-			return w.setConfig("--topic "+orders, "flush.messages=1")
+			w.setConfig("--topic "+orders, "flush.messages=1")
+			return func() { w.setConfig("--topic "+orders, optOut) }
 		}
 		return w.setConfig(configTarget(in), "log.flush.interval.messages=1")
 	}

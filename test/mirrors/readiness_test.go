@@ -259,8 +259,8 @@ func TestReverseMirrorLacksAnACL(t *testing.T) {
 func TestPlansNameUsersAndConfigs(t *testing.T) {
 	level.Integration(t)
 	east, west := start(t, 1), start(t, 1)
-	east.create("orders", 1, "min.insync.replicas=2", "flush.messages=1")
-	west.follow("dr", east, "orders", "--config", "min.insync.replicas=1")
+	east.create("orders", 1, "min.insync.replicas=2")
+	west.follow("dr", east, "orders", "--config", "min.insync.replicas=1", "--config", "flush.messages=1000")
 	east.addUser("shop")
 	otherMechanism := west.command("users", "add", "shop", "--mechanism", "SCRAM-SHA-256")
 	otherMechanism.Stdin = strings.NewReader(password)

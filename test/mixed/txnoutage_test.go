@@ -12,7 +12,7 @@ import (
 func TestCoordinatorRecoversWithApacheKafkaLeaders(t *testing.T) {
 	level.Long(t)
 	c := cluster.New(t, cluster.Options{Nodes: 1, Roles: func(int) string { return "controller" }})
-	n := c.Join(2, "controller.quorum.bootstrap.servers="+c.Controllers())
+	n := c.Join(2, "controller.quorum.bootstrap.servers="+c.Controllers(), cluster.NoFlush)
 	c.Expect(cluster.RecordLoss) // on both nodes
 	n.WaitReady()
 	a := join(t, c, false)

@@ -29,7 +29,8 @@ func NewDurability(env command.Env) *cobra.Command {
 		Long: `Show how safe each topic's committed records are: the complete in-sync copies
 of its weakest partition and their racks, the minimums in effect, how many disks
 can be lost, the offsets that are only in tiered storage, when the checksums
-were last verified since the brokers started, and known losses.
+were last verified since the brokers started, and known losses. Notes name the
+topics that have opted out of flushing.
 
 With a topic, also list each replica and the cause of its log start offset.
 Requires Tidemark 0.5 or later.`,
@@ -141,6 +142,9 @@ func durabilityNotes(t status.TopicDurability, now time.Time) (notes []string) {
 	for _, l := range t.Discarded {
 		notes = append(notes, fmt.Sprintf("partition %d discarded drill records at offsets %d to %d (mirrors revert)", l.Partition,
 			l.Offsets.From, l.Offsets.To-1))
+	}
+	if t.Unflushed {
+		notes = append(notes, "opted out of flushing (flush.messages is above 1), so a power loss can lose acknowledged records")
 	}
 	notes = append(notes, t.Problems...)
 	if len(t.Partitions) == 0 {

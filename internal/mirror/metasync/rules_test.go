@@ -104,7 +104,7 @@ func TestWantedACLs(t *testing.T) {
 func TestWantedConfigs(t *testing.T) {
 	var source []ops.ConfigEntry
 	for _, pair := range []string{"retention.ms=5 default", "cleanup.policy=compact", "segment.bytes=1000", "retention.bytes=9",
-		"min.insync.replicas=3", "vendor.key=1", "flush.ms=1 default"} {
+		"min.insync.replicas=3", "vendor.key=1", "flush.ms=1 default", "flush.messages=9223372036854775807 default"} {
 		pair, isDefault := strings.CutSuffix(pair, " default")
 		name, value, _ := strings.Cut(pair, "=")
 		c := ops.ConfigEntry{Name: name, Value: &value, Source: kmsg.ConfigSourceDynamicTopicConfig}

@@ -50,6 +50,7 @@ func Check(ctx context.Context, a *ops.Admin, support BrokerSupport) (*Readiness
 		}
 	}
 	c.checkConfigs(configs, support.Ignored)
+	c.checkFlushing(configs)
 	c.checkTiering(configs, support)
 	checkZooKeeperControllers(ctx, a, c, configs)
 	moves, _, err := a.DirMoves(ctx)
