@@ -81,6 +81,7 @@ func (c *Core) decideHeartbeat(t *step, r *BrokerHeartbeat) *BrokerHeartbeatResp
 	}
 	return &BrokerHeartbeatResponse{
 		DemotedAt:      s.health.demotedAt,
+		MetadataOffset: t.offset() - 1,
 		CaughtUp:       caughtUp,
 		Fenced:         next == stateFenced || next == stateShutdownNow || r.WantFence,
 		ShouldShutdown: next == stateShutdownNow || next == stateClosing,

@@ -57,6 +57,8 @@ type BrokerHeartbeatResponse struct {
 	Wait           bool // nothing was moved yet: the others may be about to ask for their shutdown, too
 	// DemotedAt is the metadata offset up to which a degraded broker's leaderships were moved; 0 if it is not demoted.
 	DemotedAt model.Offset
+	// MetadataOffset is that of the last record, including those that this heartbeat has caused.
+	MetadataOffset model.Offset
 }
 
 // AlterPartitions asks, as leader, to change ISRs (KIP-497, KIP-903).

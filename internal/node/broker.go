@@ -273,7 +273,7 @@ func (b *brokers) register(id identity, o Options) {
 		Deletes: b.purgatory("DeleteRecords"), Gather: c.Serving.Gather, RemoteMemory: b.budget.RemoteReads,
 		Sessions: b.sessions, FetchMaxBytes: c.Serving.FetchMaxBytes, RackAware: c.Serving.RackAware,
 		Pipelining: c.Fetchers.Pipelining, Readers: b.readers, Slow: b.slow.Add, Missed: b.missed.Add, AwaitRoles: b.broker.Await,
-		FailoverNotice: b.broker.FailoverNotice,
+		FailoverNotice: b.broker.FailoverNotice, MayBeReplaced: b.lifecycle.MayBeReplaced,
 	})
 	create := cluster.NewCreator(autoCreation{b.forward, c.Topics}, c.Topics.AutoCreate, offsetsTopic(c))
 	// Only FindCoordinator creates __transaction_state, because its existence enables transactions.

@@ -114,6 +114,7 @@ func (l *Lifecycle) heartbeat() error {
 		h.StartGaps = l.cfg.StartGaps()
 	}
 	slices.SortFunc(h.OfflineDirs, model.UUID.Compare)
+	sent := time.Now()
 	res, err := l.cfg.Channel.BrokerHeartbeat(ctx, h)
 	if err == nil && res.Code != peer.CodeNone {
 		err = &peer.CodeError{API: "BrokerHeartbeat", Code: res.Code}
@@ -124,6 +125,7 @@ func (l *Lifecycle) heartbeat() error {
 	if err != nil {
 		return err
 	}
+	l.standing.Store(new(l.standing.Load().renewed(res, sent.Add(l.cfg.SessionTimeout), time.Now())))
 	if ignored := l.logsIgnored.Swap(!res.ComparesLogs); res.ComparesLogs && (more || ignored) {
 		l.wake()
 	}

@@ -130,6 +130,7 @@ type Lifecycle struct {
 	arbitrated   atomic.Bool
 	healthHeeded atomic.Bool // likewise
 	demotedAt    atomic.Int64
+	standing     atomic.Pointer[standing] // written only by run
 
 	mu struct {
 		sync.Mutex
@@ -165,6 +166,7 @@ func NewLifecycle(cfg LifecycleConfig) *Lifecycle {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.epoch.Store(int64(model.NoBrokerEpoch))
 	l.fenced.Store(true)
+	l.standing.Store(new(standing))
 	l.mu.offline = make(map[model.DirectoryID]*offlineDir)
 	return l
 }

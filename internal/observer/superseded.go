@@ -35,6 +35,7 @@ func (o *Superseded) ByNobody(reg *metadata.Broker, own model.BrokerEpoch, now t
 
 // refused takes a heartbeat's answer that the epoch is stale.
 func (l *Lifecycle) refused() {
+	l.standing.Store(new(standing))
 	l.setFenced(true, "stale-epoch")
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -43,6 +43,7 @@ type HeartbeatResult struct {
 	Arbitrates     bool         // see recovery.Facts.Arbitrated
 	HeedsHealth    bool         // the controller acts on health reports
 	DemotedAt      model.Offset // where it moved this broker's leaderships for its health; 0 if it did not
+	MetadataOffset model.Offset // of the controller's last record; 0 from Apache Kafka and from 0.7 or earlier
 }
 
 // BrokerHeartbeat sends one heartbeat.
@@ -82,12 +83,14 @@ func (c *Conn) BrokerHeartbeat(ctx context.Context, h Heartbeat) (HeartbeatResul
 	if h.Health != nil {
 		req.UnknownTags.Set(wire.TagHealth, h.Health.Encode())
 	}
+	req.UnknownTags.Set(wire.TagMetadataOffset, nil)
 	resp, err := do[*kmsg.BrokerHeartbeatResponse](ctx, c, req)
 	if err != nil {
 		return HeartbeatResult{}, err
 	}
 	res := HeartbeatResult{
 		Code: Code(resp.ErrorCode), CaughtUp: resp.IsCaughtUp, Fenced: resp.IsFenced, ShouldShutdown: resp.ShouldShutdown,
+		MetadataOffset: wire.MetadataOffset(&resp.UnknownTags),
 	}
 	resp.UnknownTags.Each(func(tag uint32, field []byte) {
 		if tag == wire.TagHealth && len(field) >= 8 {

@@ -43,6 +43,8 @@ type Options struct {
 	AwaitRoles func(ctx context.Context, done func(*metadata.Image) bool)
 	// FailoverNotice returns the current notice or nil, and the policy (failnotice.go); nil sends none.
 	FailoverNotice func() (*failnotice.Notice, failnotice.Policy)
+	// MayBeReplaced reports whether other brokers may lead this one's partitions by now; nil means never.
+	MayBeReplaced func() bool
 	// Produces, Fetches and Deletes hold the requests that wait.
 	Produces, Fetches, Deletes *purgatory.Purgatory
 	Sessions                   *session.Cache

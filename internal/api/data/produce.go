@@ -33,7 +33,8 @@ const adminClientID = "__admin_client"
 //
 //	acks 0    no answer; an error closes the connection, so that the client
 //	          asks for metadata
-//	acks 1    answered when the leader has it
+//	acks 1    answered when the leader has it; at the high watermark if the
+//	          leader may have been replaced, and would then truncate it
 //	acks -1   refused below min.insync.replicas; answered when the high
 //	          watermark has passed it, or with REQUEST_TIMED_OUT
 //	v10       where the leader is, on NOT_LEADER_OR_FOLLOWER (KIP-951)
@@ -49,6 +50,7 @@ type produced struct {
 	a     *produceAPI
 	req   *server.Request
 	all   bool // acks=all
+	one   bool // acks=1
 	empty bool // a partition has an empty record set
 	hints hints
 	resp  wire.ProduceResponse
@@ -60,7 +62,7 @@ type produced struct {
 	notice produceNotice
 }
 
-// awaited is one appended partition of an acks=all request.
+// awaited is one appended partition whose response waits for the high watermark.
 type awaited struct {
 	p        *partition.Partition
 	appended partition.Appended
@@ -86,7 +88,7 @@ func (a *produceAPI) handle(c *api.Call) {
 	}
 	d.meter.Began = c.Now
 	op := producePool.Get().(*produced)
-	op.a, op.req, op.all = a, c.Req, req.Acks == -1
+	op.a, op.req, op.all, op.one = a, c.Req, req.Acks == -1, req.Acks == 1
 	op.req.Lend()
 	op.hints = hints{img: a.Partitions.Image(), listener: c.Listener}
 	op.deadline = c.Now.Add(time.Duration(req.TimeoutMillis) * time.Millisecond)
@@ -237,7 +239,7 @@ func (op *produced) appended(topic, part int, t *metadata.Topic, p *partition.Pa
 	switch {
 	case err != nil:
 		op.failed(out, t, err)
-	case op.all:
+	case op.all, op.one && op.a.MayBeReplaced != nil && op.a.MayBeReplaced(): // after the append, which a pause may precede
 		op.waits = append(op.waits, awaited{p: p, appended: a, topic: topic, part: part})
 	}
 }
@@ -421,7 +423,7 @@ func (op *produced) outcome(w *awaited, o purgatory.Outcome) (why string, err er
 		return "", op.a.lost(w.p)
 	}
 	err = w.p.Committed()
-	if errors.Is(err, partition.ErrNotEnoughReplicas) {
+	if op.all && errors.Is(err, partition.ErrNotEnoughReplicas) {
 		return err.Error(), errAfterAppend
 	}
 	return "", nil // committed, whoever leads now

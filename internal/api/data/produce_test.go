@@ -46,6 +46,40 @@ func TestProduceAcksAllIsReleasedByFollowers(t *testing.T) {
 	}
 }
 
+func TestAcksOneOfALeaderThatMayBeReplaced(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		replaced bool
+		isr      []model.BrokerID
+		fetches  bool
+		want     int16
+	}{
+		{"in session", false, []model.BrokerID{1, 2}, false, 0},
+		{"in session below the minimum", false, []model.BrokerID{1}, false, 0},
+		{"the follower fetches", true, []model.BrokerID{1, 2}, true, 0},
+		{"the follower has another leader", true, []model.BrokerID{1, 2}, false, kerr.RequestTimedOut.Code},
+		{"below the minimum", true, []model.BrokerID{1}, false, kerr.RequestTimedOut.Code},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			n := newDataNodeWith(t, func(o *Options) { o.MayBeReplaced = func() bool { return c.replaced } }, c.isr...)
+			req := produceReq(1, 1, 0, oneBatch("a"))
+			if c.fetches {
+				req.TimeoutMillis = 10_000
+			}
+			response := later[*kmsg.ProduceResponse](t, n.dial(), req, 9)
+			if c.fetches {
+				follower, first := n.dial(), fetchReq(2, 0, -1, 0)
+				first.MaxWaitMillis = 10_000
+				call[*kmsg.FetchResponse](t, follower, first, 17)
+				call[*kmsg.FetchResponse](t, follower, fetchReq(2, 0, -1, 1), 17)
+			}
+			if p := wait(t, response).Topics[0].Partitions[0]; p.ErrorCode != c.want {
+				t.Errorf("%+v, want the error code %d", p, c.want)
+			}
+		})
+	}
+}
+
 func TestWaitsEndWithTheTopic(t *testing.T) {
 	n := newDataNode(t, 1, 2, 3)
 	p := n.parts[model.TopicPartition{Topic: "orders"}]

@@ -47,7 +47,9 @@ func serveBrokerHeartbeat(ctx context.Context, s api.Submitter, c *api.Call) (km
 		FullDirs: fullDirs(req), MayWait: true,
 	}
 	out := kmsg.NewPtrBrokerHeartbeatResponse()
+	wantsOffset := false
 	req.UnknownTags.Each(func(tag uint32, field []byte) {
+		wantsOffset = wantsOffset || tag == wire.TagMetadataOffset
 		if tag == wire.TagDiskUsage {
 			beat.Usage, _ = placement.DecodeUsage(field) // the usage then stays unknown
 		}
@@ -84,6 +86,9 @@ func serveBrokerHeartbeat(ctx context.Context, s api.Submitter, c *api.Call) (km
 	out.IsCaughtUp, out.IsFenced, out.ShouldShutdown = resp.CaughtUp, resp.Fenced, resp.ShouldShutdown
 	if beat.Health != nil {
 		out.UnknownTags.Set(wire.TagHealth, binary.BigEndian.AppendUint64(nil, uint64(resp.DemotedAt)))
+	}
+	if wantsOffset {
+		wire.SetMetadataOffset(&out.UnknownTags, resp.MetadataOffset)
 	}
 	if resp.WantUsage {
 		out.UnknownTags.Set(wire.TagDiskUsage, nil)
