@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/vfs"
 	"tidemark/test/cluster"
 	"tidemark/test/faultsys"
 	"tidemark/test/wait"
@@ -119,7 +120,9 @@ func TestDiskErrors(t *testing.T) {
 			w := cluster.StartWorkload(t, d.c.Bootstrap(), topic, 1)
 			w.WaitMore(200, healed)
 			dir := d.dirOf(topic)
-			tt.rule.Path = filepath.Join(dir, topic+"-0")
+			if tt.rule.Path = filepath.Join(dir, topic+"-0"); tt.rule.Ops == faultsys.Sync {
+				tt.rule.Path = filepath.Join(dir, vfs.WALPrefix) // acknowledgements wait for this sync
+			}
 			d.n.Expect(cluster.DiskError)
 			d.sys.Set(tt.rule)
 			if tt.rule.Ops == faultsys.Read {
@@ -170,7 +173,10 @@ func TestSlowDisk(t *testing.T) {
 			if d.dirOf(topics[0]) == d.dirOf(topics[1]) {
 				t.Fatalf("both topics are in %s", d.dirOf(topics[0]))
 			}
-			d.sys.Set(faultsys.Rule{Ops: faultsys.Sync, Path: filepath.Join(d.dirOf(topics[0]), topics[0]+"-0"), Delay: tt.delay})
+			slowSync := func(prefix string) faultsys.Rule {
+				return faultsys.Rule{Ops: faultsys.Sync, Path: filepath.Join(d.dirOf(topics[0]), prefix), Delay: tt.delay}
+			}
+			d.sys.Set(slowSync(topics[0]+"-0"), slowSync(vfs.WALPrefix))
 			slow.NewGap()
 			beside.NewGap()
 			if tt.order[0] == 1 {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/configdef"
+	"tidemark/internal/vfs"
 	"tidemark/test/cluster"
 	"tidemark/test/faultsys"
 )
@@ -58,13 +59,14 @@ func throttledMove(side string) func(*world, injection) trigger {
 // flushEveryWrite ends an opt-out of flushing. The disks' syncs were always slow, which is harmless until every write needs one.
 func flushEveryWrite(w *world, in injection) trigger {
 	const optOut = "flush.messages=" + configdef.NeverFlush
+	w.setConfig("--cluster", cluster.NoFlush) // the other topics would wait for the same syncs
 	if in.scope == allBrokers {
 		w.setConfig("--topic "+orders, optOut)
-	} else {
-		w.setConfig("--cluster", cluster.NoFlush)
 	}
 	for _, n := range w.Nodes {
-		w.disks[n.ID].Add(faultsys.Rule{Ops: faultsys.Sync, Path: filepath.Join(n.Dir, orders), Delay: 200 * time.Millisecond})
+		for _, prefix := range []string{orders, vfs.WALPrefix} {
+			w.disks[n.ID].Add(faultsys.Rule{Ops: faultsys.Sync, Path: filepath.Join(n.Dir, prefix), Delay: 200 * time.Millisecond})
+		}
 	}
 	return func() func() {
 		if in.scope == allBrokers {
