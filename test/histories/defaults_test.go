@@ -77,6 +77,20 @@ func TestDefaultsSurviveTheLossOfADisk(t *testing.T) {
 	}
 }
 
+func TestDefaultsSurviveAPowerCut(t *testing.T) {
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		s := withDefaults(t, 3)
+		s.Start()
+		s.writeCreating("first")
+		s.write(kgo.AllISRAcks(), "last")
+		for _, n := range s.Nodes {
+			n.CutPower(0)
+		}
+		s.Start()
+		s.wantRecords("first", "last")
+	})
+}
+
 func TestDefaultsWorkInSmallClusters(t *testing.T) {
 	for _, nodes := range []int{1, 2} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {

@@ -37,8 +37,8 @@ func NewRecreate(env command.Env) *cobra.Command {
 All their records are lost. The controller accepts only partitions whose
 replicas are all on the listed brokers, and none that a running broker holds.
 
-The command first lowers the consumer groups' offsets in these partitions to 0, so
-that the groups skip no new record. Stop their consumers before you run it.
+The command first lowers the consumer groups' offsets in these partitions to 0,
+so that the groups skip no new record. Stop their consumers before you run it.
 
 If any replica survives, use tidemark elect --unclean instead.`,
 		Example: "  tidemark partitions recreate --destroyed-brokers 4,5 --dry-run", Args: flags.NoArgs}

@@ -24,8 +24,9 @@ import (
 )
 
 const disableHelp = `Disable tiered storage for a topic and delete its objects. The brokers first
-copy all remote records to their disks. With --delete-remote, each partition keeps
-only the records on its leader's disk, and the plan names the offsets that are lost.
+copy all remote records to their disks. With --delete-remote, each partition
+keeps only the records on its leader's disk, and the plan names the offsets that
+are lost.
 
 The brokers continue in the background, and keep the objects until every replica
 has its records. Repeat the command with --wait to see the progress.`
