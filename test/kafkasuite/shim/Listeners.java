@@ -61,6 +61,7 @@ final class Listeners {
             .map(e -> e.port == 0 ? e.withPort(named(e.name).orElseThrow().port) : e).toList()));
         httpPort = freePort();
         settings.setProperty("tidemark.http.listener", "127.0.0.1:" + httpPort);
+        settings.setProperty("tidemark.http.authorization.enable", "false"); // Probe has no credentials
 
         // QuorumTestHarness learns the voters' addresses from this future, and then completes the next one.
         if (controller != null) controller.socketServerFirstBoundPortFuture().complete(first().port);
