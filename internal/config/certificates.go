@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"tidemark/internal/api/configs"
@@ -28,8 +29,7 @@ type Rotation struct {
 }
 
 // CurrentTLS returns a listener's TLS settings with this broker's dynamic configs applied and config
-// providers queried again. A dynamically configured store must be under a directory configured at
-// startup, so that ALTER_CONFIGS cannot be used to make the broker read arbitrary files.
+// providers queried again. A stored location applies wherever it is: ignoring one would bring a retired CA back.
 func (c *Config) CurrentTLS(listener string, dynamic map[string]string) (s transport.Settings, err error) {
 	l := values{set: maps.Clone(c.Settings)}.of(listener, "")
 	if listener == HTTPListener {
@@ -44,9 +44,6 @@ func (c *Config) CurrentTLS(listener string, dynamic map[string]string) (s trans
 		value, err := k.Normal(text)
 		if err != nil {
 			return s, err
-		}
-		if strings.HasSuffix(name, ".location") && value != "" && !c.inStoreDir(value) {
-			return s, fmt.Errorf("%s is outside the keystore and truststore directories configured at startup", value)
 		}
 		l.set[name] = Setting{Value: value, From: dynamicSource, written: text}
 	}
@@ -83,18 +80,29 @@ func (s scope) refreshStores(environ []string) error {
 	return nil
 }
 
-// inStoreDir reports whether a file lies in or below a directory of the stores that the node
-// was started with.
-func (c *Config) inStoreDir(path string) bool {
+// CheckStoreLocations validates a change of the dynamic configs. A new store must be in or below the directory of a
+// store from server.properties or from stored, so that ALTER_CONFIGS cannot make the broker read arbitrary files.
+func (c *Config) CheckStoreLocations(stored, proposed map[string]string) error {
+	known := storeLocations(stored)
 	for _, s := range c.TLS {
-		for _, known := range []string{s.Keystore.Location, s.Truststore.Location} {
-			if known == "" {
-				continue
-			}
-			if rel, err := filepath.Rel(filepath.Dir(known), path); err == nil && filepath.IsLocal(rel) {
-				return true
-			}
+		known = append(known, s.Keystore.Location, s.Truststore.Location)
+	}
+	for _, path := range storeLocations(proposed) {
+		if path != "" && !slices.ContainsFunc(known, func(store string) bool {
+			rel, err := filepath.Rel(filepath.Dir(store), path)
+			return store != "" && err == nil && filepath.IsLocal(rel)
+		}) {
+			return fmt.Errorf("%s is outside the keystore and truststore directories that this broker uses", path)
 		}
 	}
-	return false
+	return nil
+}
+
+func storeLocations(dynamic map[string]string) (paths []string) {
+	for name, text := range dynamic {
+		if strings.HasSuffix(name, ".location") && configs.Renews(name) {
+			paths = append(paths, setting.Trim(text))
+		}
+	}
+	return paths
 }

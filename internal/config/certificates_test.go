@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 )
@@ -18,11 +19,13 @@ func TestDynamicCertificates(t *testing.T) {
 		{"listener.name.ssl.ssl.keystore.location", "/etc/k/new/b.p12", "/etc/k/new/b.p12", ""},
 		{"listener.name.ssl.ssl.keystore.location", "/etc/shadow", "", "is outside the keystore"},
 		{"listener.name.ssl.ssl.keystore.location", "/etc/k/../shadow", "", "is outside the keystore"},
-		{"ssl.keystore.location", "/etc/k/b.p12", "/etc/k/a.p12", ""},               // not dynamic without a listener prefix
-		{"listener.name.ssl.ssl.client.auth", "required", "/etc/k/a.p12", ""},       // not dynamic
-		{"listener.name.other.ssl.keystore.location", "/etc/x", "/etc/k/a.p12", ""}, // unknown listener
+		{"ssl.keystore.location", "/etc/k/b.p12", "/etc/k/a.p12", ""},                 // not dynamic without a listener prefix
+		{"listener.name.ssl.ssl.client.auth", "required", "/etc/k/a.p12", ""},         // not dynamic
+		{"listener.name.other.ssl.keystore.location", "/etc/k/x", "/etc/k/a.p12", ""}, // unknown listener
 	} {
-		got, err := c.CurrentTLS("SSL", map[string]string{tc.name: tc.value})
+		dynamic := map[string]string{tc.name: tc.value}
+		got, err := c.CurrentTLS("SSL", dynamic)
+		err = cmp.Or(err, c.CheckStoreLocations(nil, dynamic))
 		if (err == nil) != (tc.err == "") || err != nil && !strings.Contains(err.Error(), tc.err) ||
 			err == nil && (got.Keystore.Location != tc.want || got.ClientAuth != "none") {
 			t.Errorf("%s=%s: %+v, %v", tc.name, tc.value, got, err)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/acl"
@@ -30,10 +31,8 @@ type certificates struct {
 	log       *slog.Logger
 	warned    map[string]time.Time // last warning by subject and expiry; owned by watch
 
-	mu struct {
-		sync.Mutex                   // held during a reload
-		dynamic    map[string]string // this broker's dynamic configs
-	}
+	mu      sync.Mutex                        // held during a reload
+	dynamic atomic.Pointer[map[string]string] // written under mu; readable while a reload waits for a disk
 }
 
 // CheckCertificates loads the configured keystores and truststores as startup does. The notes are

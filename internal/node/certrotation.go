@@ -26,10 +26,10 @@ func (c *certificates) onMetadata(serving <-chan struct{}) func(*metadata.Image,
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if maps.Equal(dynamic, c.mu.dynamic) {
+		if maps.Equal(dynamic, c.stored()) {
 			return
 		}
-		c.mu.dynamic = dynamic
+		c.dynamic.Store(&dynamic)
 		select {
 		case <-serving:
 			c.reloadLocked(false)
@@ -50,9 +50,9 @@ func (c *certificates) reloadLocked(startup bool) {
 	for _, name := range slices.Sorted(maps.Keys(c.endpoints)) {
 		var changed bool
 		var notes []string
-		next, err := c.cfg.CurrentTLS(name, c.mu.dynamic)
+		next, err := c.cfg.CurrentTLS(name, c.stored())
 		if err == nil {
-			p := c.policy(name, c.mu.dynamic)
+			p := c.policy(name, c.stored())
 			p.Skip = p.Skip || startup
 			changed, notes, err = c.endpoints[name].Update(next, p)
 		}
@@ -81,6 +81,9 @@ func (c *certificates) reloadErrors() map[string]error {
 
 // validate checks proposed dynamic configs against the listeners that they name.
 func (c *certificates) validate(dynamic map[string]string) error {
+	if err := c.cfg.CheckStoreLocations(c.stored(), dynamic); err != nil {
+		return err
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.endpoints)) {
 		prefix := "listener.name." + strings.ToLower(name) + ".ssl."
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(dynamic)), func(key string) bool { return strings.HasPrefix(key, prefix) }) {
@@ -93,6 +96,14 @@ func (c *certificates) validate(dynamic map[string]string) error {
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", name, err)
 		}
+	}
+	return nil
+}
+
+// stored returns this broker's dynamic configs.
+func (c *certificates) stored() map[string]string {
+	if dynamic := c.dynamic.Load(); dynamic != nil {
+		return *dynamic
 	}
 	return nil
 }

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"os"
@@ -12,6 +14,7 @@ import (
 	"tidemark/bench/proc"
 	"tidemark/internal/auth/authority"
 	"tidemark/internal/config"
+	"tidemark/internal/metadata"
 	"tidemark/test/wait"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -81,6 +84,39 @@ func TestKubernetesSecretRotation(t *testing.T) {
 		}
 		dynamic[config.ValidateCertificates] = "false"
 		noError(t, certs.validate(dynamic))
+	}
+}
+
+// Apache Kafka stores a truststore location in any directory.
+func TestStoredTruststoreReplacesTheRetiredCA(t *testing.T) {
+	dirs := map[string]string{"retired": t.TempDir(), "current": t.TempDir()}
+	for name, dir := range dirs {
+		ca, err := authority.New(authority.Identity{Name: name, From: time.Now().Add(-time.Hour), To: time.Now().Add(time.Hour)})
+		noError(t, err)
+		mountSecret(t, dir, ca, "node", "localhost")
+	}
+	cfg := loadConfig(t, "listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093,SSL://localhost:9094",
+		"ssl.keystore.location="+dirs["retired"]+"/both.pem", "ssl.truststore.location="+dirs["retired"]+"/ca.crt",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL", "ssl.client.auth=required")
+	certs, _, err := openCertificates(cfg, slog.New(slog.DiscardHandler))
+	noError(t, err)
+	const key = "listener.name.ssl.ssl.truststore.location"
+	d := metadata.NewDelta(metadata.Empty())
+	noError(t, d.Replay(&metadata.ConfigRecord{Type: metadata.BrokerResource, Resource: fmt.Sprint(cfg.NodeID),
+		Name: key, Value: new(dirs["current"] + "/ca.crt")}))
+	certs.onMetadata(nil)(d.Apply(1, 1), nil)
+	server, err := certs.endpoints["SSL"].Server().GetConfigForClient(nil)
+	noError(t, err)
+	for name, dir := range dirs {
+		client, err := tls.LoadX509KeyPair(dir+"/tls.crt", dir+"/tls.key")
+		noError(t, err)
+		if _, err := client.Leaf.Verify(x509.VerifyOptions{Roots: server.ClientCAs}); (err == nil) != (name == "current") {
+			t.Errorf("a client of the %s CA: %v; reload errors: %v", name, err, certs.reloadErrors())
+		}
+	}
+	noError(t, certs.validate(map[string]string{key: dirs["current"] + "/node/ca.crt"}))
+	if err := certs.validate(map[string]string{key: t.TempDir() + "/ca.crt"}); !strings.Contains(fmt.Sprint(err), "is outside") {
+		t.Errorf("a new directory: %v", err)
 	}
 }
 
