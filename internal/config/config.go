@@ -181,7 +181,7 @@ func Load(s Source) (*Config, error) {
 	if err := c.console(v); err != nil {
 		return nil, err
 	}
-	return c, errors.Join(c.cross(v), c.tiered(v, s.IgnoreUnsupported))
+	return c, errors.Join(c.cross(v), c.tiered(v, s.IgnoreUnsupported), c.checkRestrictions(v, s.IgnoreUnsupported))
 }
 
 func (c *Config) identity(v values) error {

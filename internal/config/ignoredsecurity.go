@@ -90,15 +90,20 @@ func overriddenBy(name string, set map[string]Setting) string {
 	return ""
 }
 
-// ignoredOptions returns a warning for the JAAS options that a mechanism does not use.
-func ignoredOptions(mechanism string, e jaas.Entry) []string {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(e.Options)), func(name string) bool {
+// unusedOptions returns the JAAS options that a mechanism does not use.
+func unusedOptions(mechanism string, e jaas.Entry) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.Options)), func(name string) bool {
 		if mechanism == sasl.OAuthBearer {
 			return slices.Contains([]string{"clientId", "clientSecret", "scope"}, name) ||
 				strings.HasPrefix(name, extensionOption) || isEndpointTLSOption(name)
 		}
 		return slices.Contains([]string{"username", "password", "tokenauth"}, name) || strings.HasPrefix(name, userOption)
 	})
+}
+
+// ignoredOptions returns a warning for the unusedOptions.
+func ignoredOptions(mechanism string, e jaas.Entry) []string {
+	names := unusedOptions(mechanism, e)
 	if len(names) == 0 {
 		return nil
 	}

@@ -60,7 +60,8 @@ var inactive = []struct {
 }{
 	{config.Protective, "Settings that prevent startup", "These are unsafe to ignore, so enabling one requires `--ignore-unsupported`."},
 	{config.Later, "Settings that are not implemented", "Setting one of these logs a warning at startup."},
-	{config.Quiet, "Settings with no effect", "These are accepted, but tune something that Tidemark does not have."},
+	{config.Quiet, "Settings with no effect", "These are accepted, but tune something that Tidemark does not have. A custom " +
+		"security provider [prevents startup](../operations/migrate-from-kafka.md#options-that-restrict-clients)."},
 	{config.Removed, "Settings removed from Kafka", "Setting one of these logs a warning at startup."},
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/configdef"
 	"tidemark/internal/controller"
 	"tidemark/internal/group"
 	"tidemark/internal/legible"
@@ -107,6 +108,10 @@ func blockingConfig(c ops.Config) string {
 	case value != "" && !strings.HasPrefix(value, "org.apache.kafka.") &&
 		(is("authorizer.class.name") || is("principal.builder.class") || is("callback.handler.class") || is("replica.selector.class")):
 		return "custom classes are not supported"
+	case value != "" && strings.HasSuffix(c.Name, ".policy.class.name"):
+		return "policy classes are not supported"
+	case configdef.SelectsCustomProvider(c.Name, value):
+		return "custom security providers are not supported"
 	case strings.HasPrefix(c.Source, "DYNAMIC") && (is("listeners") || is("listener.security.protocol.map")):
 		return "listeners cannot be set dynamically; move this config to server.properties"
 	}

@@ -60,19 +60,22 @@ func TestMigrationCheckFindings(t *testing.T) {
 		"STATIC_BROKER_CONFIG advertised.listeners A://a:1",
 		"DYNAMIC_BROKER_CONFIG listeners A://:1",
 		"STATIC_BROKER_CONFIG create.topic.policy.class.name com.example.Policy",
+		"STATIC_BROKER_CONFIG client.quota.callback.class com.example.Quotas",
+		"STATIC_BROKER_CONFIG listener.name.a.ssl.trustmanager.algorithm AllowList",
+		"STATIC_BROKER_CONFIG ssl.secure.random.implementation SHA1PRNG",
 	} {
 		f := strings.Fields(line)
 		configs[f[1]] = ops.Config{Source: f[0], Name: f[1], Value: &f[2]}
 	}
 	c.checkFeatures()
 	c.checkConfigs(map[model.BrokerID]map[string]ops.Config{1: configs, 2: configs},
-		func(name string) bool { return strings.Contains(name, "policy") })
+		func(name string) bool { return strings.Contains(name, "quota") })
 	c.checkPartitions(map[string]int{"tight": 2, "spare": 2})
-	if want := []string{"level 99", "Kerberos is not supported (brokers [1 2])", "dynamically",
-		"principal.builder.class: custom"}; !slices.EqualFunc(c.Blockers, want, strings.Contains) {
+	if want := []string{"level 99", "policy classes", "Kerberos is not supported (brokers [1 2])", "algorithm: custom",
+		"dynamically", "principal.builder.class: custom"}; !slices.EqualFunc(c.Blockers, want, strings.Contains) {
 		t.Errorf("blockers %q", c.Blockers)
 	}
-	if want := []string{"from 2 to 0", "policy.class.name will have no effect", "restart: tight"}; !slices.EqualFunc(c.Differences, want,
+	if want := []string{"from 2 to 0", "callback.class will have no effect", "restart: tight"}; !slices.EqualFunc(c.Differences, want,
 		strings.Contains) {
 		t.Errorf("differences %q", c.Differences)
 	}
