@@ -120,7 +120,7 @@ func except(err, done error) error {
 }
 
 func (h *history) createTopic(t procedures.Topic) {
-	h.createConfigured(t.Name, t.Partitions, replicationFactor, h.topicConfigs(t))
+	h.createConfigured(t.Name, t.Partitions, min(replicationFactor, len(h.Brokers)), h.topicConfigs(t))
 }
 
 func (h *history) createConfigured(topic string, partitions int32, replicas int, configs map[string]*string) {

@@ -83,7 +83,7 @@ func (h *history) drawMinISR(r *rand.Rand, t *ledgerTopic) int {
 	if h.plan.fragile {
 		return 1 + r.IntN(t.replicas)
 	}
-	return 1 + r.IntN(t.replicas-1)
+	return 1 + r.IntN(max(t.replicas-1, 1))
 }
 
 func (t *ledgerTopic) configs() map[string]*string {
