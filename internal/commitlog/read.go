@@ -306,7 +306,7 @@ func (r *reading) takeFresh(rest Slice) (Slice, error) {
 
 // takeVerified returns the intact batches that the limits allow, from the first that reaches r.from on.
 func (r *reading) takeVerified(rest Slice, exact bool) (sl Slice, found bool, err error) {
-	if exact && r.budget < record.MinSize && !r.minOne { // a full response must not read every partition
+	if exact && !r.minOne && r.lacksRoom(rest) { // a full response must not read a batch of every partition
 		return sl, true, nil
 	}
 	expected := r.budget
@@ -348,6 +348,15 @@ func (r *reading) takeVerified(rest Slice, exact bool) (sl Slice, found bool, er
 		sl.seg.hints.put(int64(sl.Next-sl.seg.base), sl.pos+int64(sl.n))
 	}
 	return sl, true, nil
+}
+
+// lacksRoom reports whether the first batch of rest exceeds the budget. If its length is corrupt, a read with minOne finds that.
+func (r *reading) lacksRoom(rest Slice) bool {
+	if r.budget < record.MinSize || r.budget >= int64(rest.n) {
+		return r.budget < record.MinSize
+	}
+	_, end, err := r.scan.header(rest.pos)
+	return err == nil && end-rest.pos > r.budget
 }
 
 // fits reports whether the limits allow the batch with header h after sl.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 
 	"tidemark/internal/model"
 	"tidemark/internal/record"
@@ -26,6 +27,7 @@ var (
 	errForeign        = errors.New("another program has opened the log since the crash")
 	errSegmentMissing = errors.New("their segment file is missing")
 	errSegmentShort   = errors.New("their segment file ends before them")
+	errSegmentUnread  = errors.New("their segment file has a bad sector")
 	errOtherBatch     = errors.New("their segment file has different records in their place")
 	errEntryUnread    = errors.New("the write-ahead log is unreadable")
 )
@@ -271,7 +273,7 @@ func (s *segmentReplay) replayRun(f vfs.File, run []wal.Stored) (err error) {
 	}
 	pos := int64(run[0].Position)
 	s.have = slices.Grow(s.have[:0], len(s.logged))[:len(s.logged)]
-	n, _ := f.ReadAt(s.have, pos) // unreadable bytes are no intact batch, and the write may repair them
+	n, readErr := f.ReadAt(s.have, pos) // unreadable bytes are no intact batch, and the write may repair them
 	switch have := s.have[:max(n, 0)]; {
 	case s.foreign && bytes.Equal(have, s.logged):
 	case s.foreign, len(s.skipped) > 0: // after a skipped entry, the positions of the batches are unknown
@@ -282,6 +284,11 @@ func (s *segmentReplay) replayRun(f vfs.File, run []wal.Stored) (err error) {
 		s.skip(run, errOtherBatch)
 	default:
 		_, err = f.WriteAt(s.logged, pos)
+	}
+	// The kernel reads a page before it changes a part of it. Recovery decides whether the disk has failed.
+	if errors.Is(readErr, syscall.EIO) && errors.Is(err, syscall.EIO) {
+		s.skip(run, errSegmentUnread)
+		return nil
 	}
 	return err
 }

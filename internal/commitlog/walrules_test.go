@@ -302,6 +302,21 @@ func TestReplayCreatesAndOverwritesNothing(t *testing.T) {
 	}
 }
 
+func TestReplaySavesEntriesThatABadSectorRejects(t *testing.T) {
+	m := newMem(t)
+	provenNode(t, m, walSetup{}, 3)
+	n := &walNode{fs: vfs.NewFaulty(m, func(op vfs.Op) error {
+		if op.Name == firstSegmentOfA && (op.Kind == vfs.OpRead || op.Kind == vfs.OpWrite) {
+			return syscall.EIO
+		}
+		return nil
+	})}
+	if must(t, n.replay()); n.skipped["a-0"].why != errSegmentUnread {
+		t.Fatalf("skipped: %v", n.skipped)
+	}
+	afterPowerCut(t, m).wantLog(t, 3, false)
+}
+
 func TestReplayRepairsABatchWhoseBaseOffsetIsTorn(t *testing.T) {
 	m := newMem(t)
 	provenNode(t, m, walSetup{}, 3)

@@ -206,7 +206,9 @@ func (p *Partition) writeReplicated(batches []byte, fetched, leaderStart model.O
 		if err := p.truncate(first, replica.ReasonUnreadableTail); err != nil {
 			return commitlog.AppendInfo{}, err
 		}
-		end = p.log.End()
+		if end = p.log.End(); end < first { // the corrupt range began earlier, and an append would leave a gap
+			return commitlog.AppendInfo{}, fmt.Errorf("%s: batch at %d, log now ends at %d: %w", p.tp, first, end, ErrBadReplication)
+		}
 	}
 	if first < end {
 		if p.log.LogStart() != end && leaderStart < end {

@@ -469,7 +469,7 @@ func TestWideCopyNeedsAStableSource(t *testing.T) {
 		h, source := replicaOf(t, deletedKey).compactUpTo(6, 7), replicaOf(t, deletedKey)
 		h.eraseAt(2)
 		h.wantObstacle(altered(source, func(r model.OffsetRange, d *model.RangeData) {
-			d.Records, _, _ = record.Next(d.Records) // so that the copy takes several reads
+			d.Records, _, _ = record.Next(d.Records)      // so that the copy takes several reads
 			if r == (model.OffsetRange{From: 1, To: 8}) { // the response with the deleted value
 				change(h, source, d)
 			}

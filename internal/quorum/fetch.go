@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"tidemark/internal/commitlog"
 	"tidemark/internal/metadata"
 	"tidemark/internal/model"
 )
@@ -113,6 +114,12 @@ func (n *Node) tryFetch(p *posted, f MetadataFetch) (res MetadataFetchResult, wa
 	}
 	var err error
 	if res.Records, err = n.ml.read(f.Offset, p.end, maxBytes); err != nil {
+		if errors.Is(err, commitlog.ErrCorrupt) {
+			if id, ok := n.avoidCorruptLog(f.Offset, p.end, err); ok {
+				res.Snapshot = &id
+				return res, false
+			}
+		}
 		// The log was replaced or its start moved under this read: look again.
 		res.Err = fmt.Errorf("%w: %w", ErrNotLeader, err)
 		return res, n.Err() == nil

@@ -30,7 +30,8 @@ type Node struct {
 	watch *observers
 	meter meter
 
-	advertised advertisements
+	advertised      advertisements
+	corruptReported atomic.Pointer[time.Time] // see avoidCorruptLog
 
 	parts     assemblies // of appends that arrive in parts
 	downloads window     // of snapshots and copied logs
