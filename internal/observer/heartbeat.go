@@ -125,7 +125,7 @@ func (l *Lifecycle) heartbeat() error {
 	if err != nil {
 		return err
 	}
-	l.standing.Store(new(l.standing.Load().renewed(res, sent.Add(l.cfg.SessionTimeout), time.Now())))
+	l.standing.Store(new(l.standing.Load().renewed(res, sent, time.Now(), l.cfg.SessionTimeout)))
 	if ignored := l.logsIgnored.Swap(!res.ComparesLogs); res.ComparesLogs && (more || ignored) {
 		l.wake()
 	}

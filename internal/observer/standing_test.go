@@ -11,7 +11,7 @@ import (
 )
 
 func TestStanding(t *testing.T) {
-	const session = 9
+	const session = 9 * time.Second
 	type heartbeat struct {
 		sent, answered int // seconds
 		fenced         bool
@@ -35,12 +35,15 @@ func TestStanding(t *testing.T) {
 		{"unfenced again, with old metadata", []heartbeat{first, {16, 16, false, 50}}, 17, 49, false},
 		{"received after the session had ended", []heartbeat{first, {8, 10, false, 50}}, 11, 49, false},
 		{"further responses, with old metadata", []heartbeat{first, {16, 16, false, 50}, {18, 18, false, 60}}, 19, 49, false},
-		{"caught up", []heartbeat{first, {16, 16, false, 50}, {18, 18, false, 60}}, 19, 50, true},
-		{"a controller that reports no offset", []heartbeat{first, {16, 16, false, 0}}, 17, 10, true},
+		{"caught up", []heartbeat{first, {16, 16, false, 50}, {18, 18, false, 60}, {20, 20, false, 70}}, 21, 60, true},
+		{"a controller that reports no offset", []heartbeat{first, {16, 16, false, 0}, {18, 18, false, 0}}, 19, 10, true},
+		{"the controller in the same paused process", []heartbeat{first, {16, 16, false, 10}, {17, 17, false, 10}}, 17, 10, false},
+		{"and then its successor", []heartbeat{first, {16, 16, false, 10}, {18, 18, false, 60}}, 19, 10, false},
+		{"unfenced by a committed record", []heartbeat{first, {16, 16, true, 40}, {17, 17, false, 50}}, 17, 50, true},
 	} {
 		var s standing
 		for _, h := range c.heartbeats {
-			s = s.renewed(peer.HeartbeatResult{Fenced: h.fenced, MetadataOffset: h.offset}, at(h.sent+session), at(h.answered))
+			s = s.renewed(peer.HeartbeatResult{Fenced: h.fenced, MetadataOffset: h.offset}, at(h.sent), at(h.answered), session)
 		}
 		if got := s.holds(at(c.now), c.applied); got != c.want {
 			t.Errorf("%s: the standing holds: %v, want %v", c.name, got, c.want)

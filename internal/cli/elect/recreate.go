@@ -3,6 +3,7 @@ package elect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -101,13 +102,19 @@ func planRecreation(ctx context.Context, env command.Env, admin *ops.Admin, req 
 		Print:    func(w io.Writer) error { return printRecreation(w, shown) },
 		Question: "Recreate " + count + " empty and lose all records in them?",
 		Apply: func() error {
+			if err := shown.recheck(ctx, admin, req, allowSkip); err != nil {
+				return fmt.Errorf("nothing was changed: %w", err)
+			}
 			// First, because producers can write as soon as the partitions are online.
-			if err := shown.lowerGroups(ctx, admin, false); err != nil && !allowSkip {
-				return fmt.Errorf("nothing was recreated: %w; run the command again, or add --allow-loss", err)
+			err := shown.lowerGroups(ctx, admin, false)
+			if err != nil && !allowSkip {
+				return shown.withRewound(fmt.Errorf("nothing was recreated: %w; run the command again, or add --allow-loss", err))
+			} else if err != nil {
+				env.Warnf("%v", err)
 			}
 			req.Confirmed = plan.Recreate
-			_, err := admin.RecreatePartitions(ctx, req)
-			return err
+			_, err = admin.RecreatePartitions(ctx, req)
+			return shown.withRewound(err)
 		},
 		Done: "Recreated " + count + "; all earlier records are lost. Offsets restart at 0."}, nil
 }
@@ -116,6 +123,32 @@ func planRecreation(ctx context.Context, env command.Env, admin *ops.Admin, req 
 type recreation struct {
 	*controller.RecreatePartitionsResponse
 	Rewound []string `json:"rewoundGroups"`
+}
+
+// recheck repeats the dry runs after the prompt, so that no group is rewound for a recreation that is bound to fail.
+func (r *recreation) recheck(ctx context.Context, admin *ops.Admin, req controller.RecreatePartitions, allowSkip bool) error {
+	now, err := admin.RecreatePartitions(ctx, req)
+	if err != nil {
+		return err
+	}
+	same := func(x, y controller.Recreation) bool {
+		return x.TopicID == y.TopicID && x.Partition == y.Partition && x.PartitionEpoch == y.PartitionEpoch
+	}
+	if !slices.EqualFunc(now.Recreate, r.Recreate, same) {
+		return errors.New("the partitions have changed since the plan; run the command again")
+	}
+	if err := r.lowerGroups(ctx, admin, true); err != nil && !allowSkip {
+		return fmt.Errorf("%w; run the command again, or add --allow-loss", err)
+	}
+	return nil
+}
+
+// withRewound adds the groups whose offsets were lowered to an error, which may be nil.
+func (r *recreation) withRewound(err error) error {
+	if err == nil || len(r.Rewound) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; these groups already restart at offset 0: %s", err, legible.Line(strings.Join(r.Rewound, ", ")))
 }
 
 func (r *recreation) lowerGroups(ctx context.Context, admin *ops.Admin, dryRun bool) error {

@@ -105,6 +105,9 @@ func (d *disabling) plan(ctx context.Context, env command.Env, admin *ops.Admin)
 		return change.Plan{}, err
 	}
 	p := change.Configs(ctx, env, admin, configs)
+	if configs.Tiering == nil && d.deleteRemote && !d.force && states.Disabling() {
+		env.Warnf("--delete-remote does not end a running copy-back; to cancel one, set remote.storage.enable=true first")
+	}
 	if configs.Tiering == nil {
 		p.Apply = func() error { return nil }
 		p.Print = func(w io.Writer) error {
