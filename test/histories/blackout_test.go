@@ -66,7 +66,8 @@ func blackoutPlan(nodes, seed int) plan {
 	p.Settings = []string{"initial.broker.registration.timeout.ms=600000"}
 	if nodes == 1 {
 		p.Settings = append(p.Settings, "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
-			"transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1")
+			"transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1",
+			"share.coordinator.state.topic.min.isr=1")
 	}
 	return p
 }

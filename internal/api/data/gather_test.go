@@ -134,14 +134,19 @@ func TestGatheredAppendsExpire(t *testing.T) {
 	r.wantRecords(1)
 }
 
-func TestFlushIsNotGathered(t *testing.T) {
+// The leader's sync runs beside those of its followers, so gathering delays it no further.
+func TestAppendThatAwaitsASyncIsGathered(t *testing.T) {
 	r := newGatherRig(t, time.Hour, 1, 2)
 	p, _ := r.Partition(model.TopicPartition{Topic: "orders"})
 	settings := p.Settings()
 	settings.FlushOnAck = true
 	p.UpdateSettings(settings)
 	r.produce(0, false)
-	r.wantRecords(1)
+	if r.opts.Fetches.Len() != 1 {
+		t.Fatal("a gathered append woke the follower")
+	}
+	r.produce(1, true)
+	r.wantRecords(2)
 }
 
 type noSocket struct{}

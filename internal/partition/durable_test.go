@@ -19,3 +19,14 @@ func TestCheckpointExcludesUnsyncedCatchUp(t *testing.T) {
 		t.Fatalf("checkpoint %d after the sync: %v", h.p.CheckpointOffset(), err)
 	}
 }
+
+func TestSyncWithoutFollowersIsNotGathered(t *testing.T) {
+	h := newHost(t)
+	set := h.p.Settings()
+	set.FlushOnAck = true
+	h.p.UpdateSettings(set)
+	h.lead(1, 1)
+	if _, err := h.p.AppendAsLeader(batch("a"), Append{Epoch: 1}); err != nil || h.p.OnlyAppended() {
+		t.Fatalf("the commit would wait for the gatherer: %v", err)
+	}
+}
