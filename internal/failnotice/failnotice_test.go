@@ -46,7 +46,7 @@ func TestMethod(t *testing.T) {
 		{Produce{Library: Librdkafka, Version: 10, Acks: 1}, None, EndpointReset},
 		{Produce{Library: Librdkafka, Version: 10, Acks: 0}, None, None},
 		{Produce{Library: Librdkafka, Version: 9, Acks: -1, Idempotent: true}, None, None},
-		{Produce{Library: FranzGo, Version: 13, Acks: -1, Idempotent: true}, None, WriteTimeout},
+		{Produce{Library: FranzGo, Version: 13, Acks: -1, Idempotent: true}, None, None},
 		{Produce{Library: FranzGo, Version: 13, Acks: -1}, None, None},
 		{Produce{Library: FranzGo, Version: 13, Acks: 1, Idempotent: true}, None, None},
 		{Produce{Library: Java, Version: 13, Acks: -1, Idempotent: true}, None, None},
@@ -172,20 +172,11 @@ func TestTracker(t *testing.T) {
 	}
 }
 
-func TestOneBrokerSendsWriteTimeouts(t *testing.T) {
-	for self, want := range map[model.BrokerID][]int32{1: {1}, 2: nil, 4: nil} {
+func TestOnlyTheNewLeaderInheritsAPartition(t *testing.T) {
+	for _, self := range []model.BrokerID{1, 2, 4} {
 		n := newStory(t, self).apply(1, elect(topicA, 0, 2), elect(topicA, 1, 1), expire(3))
-		if got := n.Witnesses(topicA, at(2)); !slices.Equal(got, want) {
-			t.Errorf("broker %d: witnesses %v, want %v", self, got, want)
-		}
-		if got := n.Witnesses(topicA, at(1)); got != nil {
-			t.Errorf("broker %d: witnesses %v before the others have the fence", self, got)
-		}
 		if got := n.Inherited(topicA, 0); got != (self == 2) {
 			t.Errorf("broker %d inherited partition 0: %v", self, got)
-		}
-		if !n.Needs(at(-58)) || n.Needs(at(-59)) {
-			t.Error("a write must count for one minute")
 		}
 	}
 }
@@ -197,9 +188,6 @@ func TestOnlyTheLatestFenceIsInherited(t *testing.T) {
 	n := s.apply(2, elect(topicB, 0, 1), expire(4))
 	if n.Inherited(topicA, 0) || !n.Inherited(topicB, 0) {
 		t.Errorf("inherited: %+v", n.topics)
-	}
-	if got := n.Witnesses(topicA, at(3)); !slices.Equal(got, []int32{0}) {
-		t.Errorf("witnesses of the first failure: %v", got)
 	}
 }
 

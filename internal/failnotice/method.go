@@ -1,11 +1,5 @@
 package failnotice
 
-import (
-	"time"
-
-	"tidemark/internal/model"
-)
-
 // Method is how a response carries a notice.
 type Method uint8
 
@@ -18,9 +12,6 @@ const (
 	// SessionError responds to an incremental fetch with FETCH_SESSION_TOPIC_ID_ERROR. The client refreshes its metadata,
 	// and continues with a new fetch session without a backoff.
 	SessionError
-	// WriteTimeout reports REQUEST_TIMED_OUT for a batch that was written. The client refreshes its metadata and sends
-	// the batch again, which the leader recognizes as a duplicate.
-	WriteTimeout
 )
 
 // Policy is the value of tidemark.failover.notices.
@@ -31,7 +22,7 @@ const (
 	Off Policy = "none"
 	// Safe sends the notices that cannot fail or repeat a record under any client settings.
 	Safe Policy = "safe"
-	// All adds librdkafka's producers without idempotence, and franz-go, whose consumer may share a client with such a
+	// All adds librdkafka's producers without idempotence, and franz-go's consumers, which may share a client with such a
 	// producer. They abandon their requests to a broker that may yet resume, which fails those without retries.
 	All Policy = "all"
 )
@@ -46,13 +37,8 @@ type Produce struct {
 
 // Method returns how the response may carry a notice.
 func (r Produce) Method(p Policy) Method {
-	switch {
-	case p == Off:
-		return None
-	case r.Library == Librdkafka && r.Version >= 10 && r.Acks != 0 && (r.Idempotent || p == All):
+	if p != Off && r.Library == Librdkafka && r.Version >= 10 && r.Acks != 0 && (r.Idempotent || p == All) {
 		return EndpointReset
-	case r.Library == FranzGo && r.Idempotent && r.Acks == -1 && p == All:
-		return WriteTimeout
 	}
 	return None
 }
@@ -76,23 +62,3 @@ func (r Fetch) Method(p Policy) Method {
 	}
 	return None
 }
-
-// A WriteTimeout delays the producer's writes to this broker by a backoff of 250 ms. So only a producer that probably
-// needs the refresh gets one, and only from one broker.
-const (
-	// spread is how long the other brokers get to apply the fence, because the producer refreshes only once.
-	spread = 100 * time.Millisecond
-	// recentWrite is how long before the fence a write still shows that its producer uses the partition.
-	recentWrite = time.Minute
-)
-
-// Witnesses returns the partitions of a topic that can show that a producer needs a WriteTimeout from this broker.
-func (n *Notice) Witnesses(topic model.TopicID, now time.Time) []int32 {
-	if t := n.topics[topic]; t.notifies && now.Sub(n.At) >= spread {
-		return t.witnesses
-	}
-	return nil
-}
-
-// Needs reports whether a producer needs a WriteTimeout, given the timestamp of its last write to a witness.
-func (n *Notice) Needs(lastWrite time.Time) bool { return n.At.Sub(lastWrite) < recentWrite }

@@ -19,14 +19,9 @@ const (
 type Notice struct {
 	At      time.Time        // of the latest fence, which identifies the notice
 	Brokers []model.BrokerID // silent, and still fenced
-	topics  map[model.TopicID]topic
-}
-
-// topic had a partition whose leader went silent.
-type topic struct {
-	witnesses []int32 // the partitions that moved to this broker
-	inherited []int32 // those of the latest fence: a client that knows of an earlier one may not know of this one
-	notifies  bool    // this broker has the lowest ID among the new leaders
+	// topics had a partition whose leader went silent. Each has the partitions that moved to this broker in the latest fence:
+	// a client that knows of an earlier fence may not know of this one.
+	topics map[model.TopicID][]int32
 }
 
 // Active reports whether n is to be sent. n may be nil.
@@ -40,7 +35,7 @@ func (n *Notice) Affects(id model.TopicID) bool {
 
 // Inherited reports whether the partition has just moved to this broker. A client that uses it here needs no notice.
 func (n *Notice) Inherited(id model.TopicID, partition int32) bool {
-	return slices.Contains(n.topics[id].inherited, partition)
+	return slices.Contains(n.topics[id], partition)
 }
 
 // move is a leader change.
@@ -125,24 +120,18 @@ func (t *Tracker) recordMoves(d *metadata.Delta, now time.Time) {
 }
 
 // topics includes those of earlier fences, whose clients may not have had their notice yet.
-func (t *Tracker) topics(earlier, latest []model.BrokerID) map[model.TopicID]topic {
-	topics, lowest := map[model.TopicID]topic{}, map[model.TopicID]model.BrokerID{}
+func (t *Tracker) topics(earlier, latest []model.BrokerID) map[model.TopicID][]int32 {
+	topics := map[model.TopicID][]int32{}
 	for _, m := range t.moves {
 		isLatest := slices.Contains(latest, m.from)
 		if !isLatest && !slices.Contains(earlier, m.from) {
 			continue
 		}
-		one := topics[m.topic]
-		if low, ok := lowest[m.topic]; !ok || m.to < low {
-			lowest[m.topic], one.notifies = m.to, m.to == t.Self
-		}
-		if m.to == t.Self {
-			one.witnesses = append(one.witnesses, m.partition)
-		}
+		inherited := topics[m.topic]
 		if m.to == t.Self && isLatest {
-			one.inherited = append(one.inherited, m.partition)
+			inherited = append(inherited, m.partition)
 		}
-		topics[m.topic] = one
+		topics[m.topic] = inherited
 	}
 	return topics
 }

@@ -110,10 +110,3 @@ func (p *Partition) ProducerStates() []producer.State {
 	defer p.mu.Unlock()
 	return p.mu.producers.States()
 }
-
-// LastWriteOf returns the timestamp of a producer's last batch, if the producer is known.
-func (p *Partition) LastWriteOf(id model.ProducerID) (ms int64, known bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.mu.producers.LastTimestamp(id)
-}

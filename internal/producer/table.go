@@ -251,14 +251,6 @@ type State struct {
 	LastOffset       model.Offset // of the last data record of this epoch, or model.NoOffset
 }
 
-// LastTimestamp returns State.LastTimestamp of one producer, if it is known.
-func (t *Table) LastTimestamp(id model.ProducerID) (ms int64, known bool) {
-	if e := t.entries[id]; e != nil {
-		return e.timestamp, true
-	}
-	return 0, false
-}
-
 // States returns all producers, ordered by id.
 func (t *Table) States() []State {
 	out := make([]State, 0, len(t.entries))

@@ -78,9 +78,6 @@ func producedTopic(img *metadata.Image, name string, id model.TopicID) *metadata
 type produceNotice struct {
 	drain   *drain
 	request failnotice.Produce
-	timeout bool // the first partition of timeoutTopic reports a failnotice.WriteTimeout
-
-	timeoutTopic int
 }
 
 // producerOf returns the producer ID of a request's first batch, or a negative number.
@@ -91,63 +88,28 @@ func producerOf(req *wire.ProduceRequest) model.ProducerID {
 	return record.Batch(req.Topics[0].Partitions[0].Records).ProducerID()
 }
 
-// planNotice runs when the request arrives. A failnotice.WriteTimeout is decided here, because that takes the locks of
-// other partitions, which the goroutine that completes the request must not wait for.
+// planNotice runs when the request arrives. A client that writes to an inherited partition needs no notice.
 func (op *produced) planNotice(c *api.Call, d *drain, req *wire.ProduceRequest) {
-	producer := producerOf(req)
-	op.notice = produceNotice{drain: d,
-		request: failnotice.Produce{Library: c.Req.Conn.Library(), Version: c.Header.Version, Acks: req.Acks, Idempotent: producer >= 0}}
+	op.notice = produceNotice{drain: d, request: failnotice.Produce{Library: c.Req.Conn.Library(), Version: c.Header.Version,
+		Acks: req.Acks, Idempotent: producerOf(req) >= 0}}
 	n, policy := op.a.pendingNotice(c.Req.Conn, d)
-	method := op.notice.request.Method(policy)
-	if n == nil || method == failnotice.None {
+	if n == nil || op.notice.request.Method(policy) == failnotice.None {
 		return
 	}
-	var witnesses []int32
-	var witnessed string
 	for i := range req.Topics {
 		in := &req.Topics[i]
 		t := producedTopic(op.hints.img, string(in.Name), in.ID)
-		if t == nil || len(in.Partitions) == 0 {
-			continue
-		}
 		for k := range in.Partitions {
-			if n.Inherited(t.ID, in.Partitions[k].Index) {
+			if t != nil && n.Inherited(t.ID, in.Partitions[k].Index) {
 				d.skipNotice(n)
 				return
 			}
 		}
-		if len(witnesses) == 0 {
-			witnesses, witnessed, op.notice.timeoutTopic = n.Witnesses(t.ID, c.Now), t.Name, i
-		}
 	}
-	switch {
-	case method != failnotice.WriteTimeout || len(witnesses) == 0:
-	case op.a.wroteRecently(n, producer, witnessed, witnesses):
-		op.notice.timeout = op.a.claimNotice(d, n)
-	default:
-		d.skipNotice(n) // the search must not repeat for every request
-	}
-}
-
-func (a *dataAPI) wroteRecently(n *failnotice.Notice, producer model.ProducerID, topic string, partitions []int32) bool {
-	return slices.ContainsFunc(partitions, func(index int32) bool {
-		p, err := a.Partitions.Partition(model.TopicPartition{Topic: topic, Partition: index})
-		if err != nil {
-			return false
-		}
-		timestamp, ok := p.LastWriteOf(producer)
-		return ok && n.Needs(time.UnixMilli(timestamp))
-	})
 }
 
 // addNotice changes only a successful result. An error makes the client refresh its metadata, or must reach the application.
 func (op *produced) addNotice() {
-	if op.notice.timeout {
-		if out := &op.resp.Topics[op.notice.timeoutTopic].Partitions[0]; out.Error == 0 {
-			out.Error = kerr.RequestTimedOut.Code
-		}
-		return
-	}
 	n, policy := op.a.pendingNotice(op.req.Conn, op.notice.drain)
 	if n == nil || op.notice.request.Method(policy) != failnotice.EndpointReset ||
 		len(op.resp.Topics) == 0 || len(op.resp.Topics[0].Partitions) == 0 {

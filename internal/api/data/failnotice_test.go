@@ -17,7 +17,6 @@ import (
 	"tidemark/internal/model"
 	"tidemark/internal/partition"
 	"tidemark/internal/peer"
-	"tidemark/internal/record"
 )
 
 // survivor is a dataNode that commits alone. When the test ends, it checks that it has counted no error.
@@ -137,43 +136,6 @@ func TestNoNoticeWithoutIdempotenceByDefault(t *testing.T) {
 	s.silence()
 	if got := producedHint(t, c, 0); got != "" {
 		t.Error(got)
-	}
-}
-
-func TestNoticeAsAWriteTimeout(t *testing.T) {
-	s := newSurvivor(t, failnotice.All)
-	write := func(c *peer.Conn, producer model.ProducerID, index, sequence int32, at time.Time) kmsg.ProduceResponseTopicPartition {
-		var b record.Builder
-		b.SetProducer(producer, 0, sequence)
-		b.Add(at.UnixMilli(), nil, []byte("v"))
-		return produce(t, c, -1, index, b.Build())
-	}
-	const recent, former, elsewhere = 7, 8, 9
-	conns := map[model.ProducerID]*peer.Conn{}
-	for _, id := range []model.ProducerID{recent, former, elsewhere} {
-		conns[id] = s.dialAs("kgo", "v1.22.5")
-	}
-	java, plain := s.dialAs("apache-kafka-java", "4.4.0"), s.dialAs("kgo", "v1.22.5")
-	write(conns[recent], recent, 1, 0, time.Now())
-	write(conns[former], former, 1, 0, time.Now().Add(-time.Hour))
-	s.silence()
-
-	sequence := int32(0)
-	for ; write(conns[recent], recent, 0, sequence, time.Now()).ErrorCode != kerr.RequestTimedOut.Code; sequence++ {
-		if !s.notice.Load().Active(time.Now()) {
-			t.Fatal("no write timed out")
-		}
-	}
-	if retry := write(conns[recent], recent, 0, sequence, time.Now()); retry.ErrorCode != 0 || retry.BaseOffset != int64(sequence) {
-		t.Errorf("the retry of batch %d: %+v", sequence, retry)
-	}
-	results := []kmsg.ProduceResponseTopicPartition{write(conns[former], former, 0, 0, time.Now()),
-		write(conns[elsewhere], elsewhere, 0, 0, time.Now()), write(java, recent, 0, sequence+1, time.Now()),
-		produce(t, plain, -1, 0, oneBatch("v"))}
-	for i, r := range results { // the offsets also show that the retry was not stored
-		if r.ErrorCode != 0 || r.BaseOffset != int64(sequence)+1+int64(i) {
-			t.Errorf("write %d after batch %d: %+v", i, sequence, r)
-		}
 	}
 }
 
