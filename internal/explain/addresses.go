@@ -282,7 +282,7 @@ func checkRegistrations(q *inquiry) {
 			f.Sentence = fmt.Sprintf("The controller rejects the registration of broker %d at %s with %s", id, e.Host, e.Error)
 			f.Culprit = brokerCulprit(id)
 			f.Advice = "The active controller's log has the reason. Check the broker's release, broker.rack and log directories."
-			if hasRejectionReason(e) {
+			if e.Message != "" {
 				f.Advice = e.Message
 			}
 		}

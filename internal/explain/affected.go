@@ -30,7 +30,6 @@ func markAffected(findings []draft) {
 }
 
 // A quota holds a client back from this share of the time, or from a throttle time at which it risks its timeouts.
-// Older releases report no share.
 const blockingThrottleShare, blockingThrottleMs = report.BlockingShare, 10_000
 
 func heldBack(c report.ThrottledClient) bool {
@@ -40,9 +39,9 @@ func heldBack(c report.ThrottledClient) bool {
 // timeoutThrottleMs is the default request.timeout.ms.
 const timeoutThrottleMs = 30_000
 
-// throttleHarms also counts requests that time out, and any client that a node without its history holds back.
+// throttleHarms also counts requests that time out.
 func (q *inquiry) throttleHarms(c report.ThrottledClient) bool {
-	return q.starves(c) || c.DelayMs >= timeoutThrottleMs || c.History == nil && heldBack(c)
+	return q.starves(c) || c.DelayMs >= timeoutThrottleMs
 }
 
 const (
@@ -62,9 +61,10 @@ func nearsDeliveryTimeout(c report.ThrottledClient) bool {
 // running. The operator has declared that rate as intended by singling the client out during an overload, or by raising the
 // quota afterwards. Time at the quota is no evidence, because a healthy peak can last as long.
 func (q *inquiry) starves(c report.ThrottledClient) bool {
-	throttle, latest := draft{Code: CodeClientThrottled, About: quotaSubject(c)}, Change{}
+	const lag, soon = 5 * time.Second, 2 * time.Minute // nodes see a change and its effect at different times
+	var latest Change
 	for _, change := range q.Others {
-		if throttle.blames(change) && change.At.After(latest.At) {
+		if change.isQuotaOf(c) && change.At.After(latest.At) {
 			latest = change
 		}
 	}
@@ -73,14 +73,14 @@ func (q *inquiry) starves(c report.ThrottledClient) bool {
 	}
 	heldSince := q.At.Add(-time.Duration(c.History.HeldSeconds) * time.Second)
 	before := heldSince.Sub(latest.At)
-	ranFreely := before >= -suspectLag && before.Seconds() < float64(c.History.FreeSeconds)
+	ranFreely := before >= -lag && before.Seconds() < float64(c.History.FreeSeconds)
 	relieves := latest.User != DefaultEntity && latest.ClientID != DefaultEntity && slices.ContainsFunc(q.Held, func(h HeldCause) bool {
 		return h.Code == CodeOverload && latest.At.Sub(h.Seen) <= time.Minute
 	})
-	begins := q.At.Sub(latest.At) <= suspectClose && ranFreely && !latest.ValuesUnknown && !relieves && !latest.raisesLimit()
+	begins := q.At.Sub(latest.At) <= soon && ranFreely && !latest.ValuesUnknown && !relieves && !latest.raisesLimit()
 	return begins || nearsDeliveryTimeout(c) || slices.ContainsFunc(q.Held, func(h HeldCause) bool {
-		confirmed := latest.raisesLimit() && h.Seen.Sub(latest.At) <= suspectClose
-		return !h.Ended && !confirmed && h.Quota == c.Quota && h.User == throttle.About.User && h.ClientID == throttle.About.ClientID
+		confirmed := latest.raisesLimit() && h.Seen.Sub(latest.At) <= soon
+		return !h.Ended && !confirmed && h.Quota == c.Quota && h.User == c.User && h.ClientID == c.ClientID
 	})
 }
 
@@ -100,6 +100,12 @@ func expiredBehind(e *report.Errors, c report.ThrottledClient) bool {
 	// Errors have no principal, so they count against a user's quota only if that quota is known to delay records.
 	sameClient := c.ClientID != "" && c.ClientID == e.ClientID || c.ClientID == "" && nearsDeliveryTimeout(c)
 	return e.Cause.Kind == report.EmptyRecords && e.Ago <= lingerSeconds && sameClient && c.Quota != "consumer_byte_rate" && heldBack(c)
+}
+
+func (c Change) isQuotaOf(client report.ThrottledClient) bool {
+	matches := func(entity, name string) bool { return entity == "" || entity == DefaultEntity || entity == name }
+	return c.Kind == report.QuotaChanged && c.Setting == client.Quota && matches(c.User, client.User) &&
+		matches(c.ClientID, client.ClientID)
 }
 
 func (c Change) raisesLimit() bool {
@@ -136,17 +142,14 @@ const heartbeatSilenceSeconds = 12
 func blockedFinding(b report.BlockedRebalance) draft {
 	f := draft{Code: CodeGroupRebalancing, Severity: Warning, Culprit: named(OfGroup, b.Group),
 		Sentence: fmt.Sprintf("The rebalance of group %s has been waiting for member %s for %s", b.Group, b.Client, About(b.Seconds)),
-		About:    memberSubject(b.Host, b.Client),
-		Evidence: map[string]any{"client": b.Client}, ETASeconds: &b.SecondsLeft,
-		Advice: "Check whether that consumer is still running. If it is, it may be blocked between polls."}
-	switch {
-	case b.SessionSeconds == 0: // from an older release
-	case b.SilentSeconds >= max(heartbeatSilenceSeconds, b.SessionSeconds/2):
+		About:    memberSubject(b.Host),
+		Evidence: map[string]any{"client": b.Client}, ETASeconds: &b.SecondsLeft}
+	if b.SilentSeconds >= max(heartbeatSilenceSeconds, b.SessionSeconds/2) {
 		f.Sentence += "; the member has sent no heartbeat for " + About(b.SilentSeconds)
 		f.Evidence["silentSeconds"], f.ETASeconds = b.SilentSeconds, new(max(0, min(b.SecondsLeft, b.SessionSeconds-b.SilentSeconds)))
 		f.Advice = "That consumer has crashed, is suspended or has lost its connection: check its process and host. " +
 			"The coordinator removes it when its session times out; a lower session timeout shortens this wait."
-	default:
+	} else {
 		f.Advice = "That consumer sends heartbeats but is not calling poll. Restart it, or wait until its max.poll.interval.ms expires."
 	}
 	return f

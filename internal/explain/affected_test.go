@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"tidemark/internal/diagnosis/report"
 )
@@ -57,7 +56,8 @@ func TestNoCodeAffectsClientsUnderAllIsWell(t *testing.T) {
 
 func TestQuotaIsTheHeadline(t *testing.T) {
 	e := observedCluster()
-	e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", DelayMs: 180, Share: 0.64, Text: "app is throttled"}}
+	e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", ClientID: "app", DelayMs: timeoutThrottleMs, Share: 0.64,
+		Text: "app is throttled"}}
 	if a := explained(t, e, Scope{}); a.Healthy || a.Sentence != "app is throttled; it waits for the quota 64% of the time." {
 		t.Errorf("%+v", a)
 	}
@@ -65,15 +65,16 @@ func TestQuotaIsTheHeadline(t *testing.T) {
 
 func TestOnlyASubstantialThrottleIsTheHeadline(t *testing.T) {
 	type throttle = report.ThrottledClient
+	late := &report.ThrottleHistory{FreeSeconds: rampUpSeconds, QueuedSeconds: expiringSeconds}
 	for name, c := range map[string]struct {
 		one, two throttle
 		healthy  bool
 	}{
-		"a few milliseconds":          {one: throttle{DelayMs: 4, Share: 0.0004}, healthy: true},
-		"below the share":             {one: throttle{DelayMs: 900, Share: 0.09}, healthy: true},
-		"at the share":                {one: throttle{DelayMs: 4, Share: 0.1}},
-		"a long delay on an old node": {one: throttle{DelayMs: 10_000}},
-		"short delays on one node":    {one: throttle{DelayMs: 20, Share: 0.64}, two: throttle{DelayMs: 300, Share: 0.03}},
+		"a few milliseconds":       {one: throttle{DelayMs: 4, Share: 0.0004, History: late}, healthy: true},
+		"below the share":          {one: throttle{DelayMs: 900, Share: 0.09, History: late}, healthy: true},
+		"at the share":             {one: throttle{DelayMs: 4, Share: 0.1, History: late}},
+		"a long delay":             {one: throttle{DelayMs: 10_000, History: late}},
+		"short delays on one node": {one: throttle{DelayMs: 20, Share: 0.64, History: late}, two: throttle{DelayMs: 300, Share: 0.03}},
 	} {
 		e := observedCluster()
 		e.Nodes[1].ThrottledClients, e.Nodes[2].ThrottledClients = []throttle{c.one}, []throttle{c.two}
@@ -104,7 +105,7 @@ func TestDeadMemberIsNotBlamedForPolling(t *testing.T) {
 		silent, session float64
 		polling         bool
 		eta             float64
-	}{{2, 45, true, 280}, {25, 45, false, 20}, {0, 0, false, 280}, {19, 60, true, 280}} {
+	}{{2, 45, true, 280}, {25, 45, false, 20}, {19, 60, true, 280}} {
 		e := observedCluster()
 		e.Nodes[1].Blocked = []report.BlockedRebalance{{Group: "g", Client: "c at h", Seconds: 20, SecondsLeft: 280,
 			SilentSeconds: c.silent, SessionSeconds: c.session}}
@@ -116,7 +117,7 @@ func TestDeadMemberIsNotBlamedForPolling(t *testing.T) {
 	}
 }
 
-func TestRejectionsNameTheirSuspect(t *testing.T) {
+func TestDenialsNameTheirACL(t *testing.T) {
 	orders := report.ACLResource{Type: "Topic", Topic: "t"}
 	denied := func(cause report.DenialCause, permission, host string) func(*Evidence) {
 		return func(e *Evidence) {
@@ -130,12 +131,6 @@ func TestRejectionsNameTheirSuspect(t *testing.T) {
 				Host: "10.0.0.9", Count: 99}, d}
 		}
 	}
-	tooLarge := func(changed time.Duration) func(*Evidence) {
-		return func(e *Evidence) {
-			e.fails(2, "Produce", "MESSAGE_TOO_LARGE", "t", 60)
-			e.Changes = []Change{{At: e.At.Add(changed), Of: OfTopicNamed("t"), Setting: "max.message.bytes", New: "100"}}
-		}
-	}
 	const rejected = "CLIENT_REJECTED client app at 10.0.0.9 warning"
 	runCases(t, []diagnosisCase{
 		{"a first ACL", denied(report.FirstACL, "ALLOW", "10.0.0.9"), rejected, "User:alice is denied WRITE on topic t, because its " +
@@ -144,7 +139,5 @@ func TestRejectionsNameTheirSuspect(t *testing.T) {
 		{"a DENY", denied(report.DeniedByACL, "DENY", "10.0.0.9"), rejected, "by the ACL (DENY User:bob READ on topic t), created 3s"},
 		{"no ACL", denied("", "", "10.0.0.9"), rejected, "--principal User:alice --host 10.0.0.9 --operation write --topic t"},
 		{"another host's denial", denied("", "", "10.0.0.1"), rejected, aclAdvice},
-		{"a lowered limit", tooLarge(-70 * time.Second), rejected, "max.message.bytes of topic t was changed shortly before"},
-		{"a change after the onset", tooLarge(-10 * time.Second), rejected, "(61 errors). Raise"},
 	})
 }

@@ -42,7 +42,6 @@ func TestAuditFindings(t *testing.T) {
 	}
 	truncated := func(*Evidence) {}
 	runCases(t, []diagnosisCase{
-		{"a repair by 0.6", repair("needed-in-isr", corrupt(2, "t")), "RECORDS_DAMAGED broker 2 warning", "upgrade it"},
 		{"a repair on a full disk", repair(recovery.NoSpace, hole(2)), "SEGMENTS_REMOVED broker 2 warning", "Free up space"},
 		{"a stalled repair", repair(recovery.Stalled, truncated), "REPAIR_STALLED broker 2 warning", "t-0: at offset 7"},
 		{"a finished repair", repair("", truncated), "REPLICA_REPAIRED broker 2 note", "t-0: offsets 2 to 4"},

@@ -133,7 +133,7 @@ func (f *draft) follow(cause *draft) {
 	if f.Severity == Critical {
 		cause.Severity = Critical
 	}
-	f.Culprit, f.Cause, f.SymptomOf, f.suspected = cause.Culprit, cause.Cause, cause.Code, true
+	f.Culprit, f.Cause, f.SymptomOf = cause.Culprit, cause.Cause, cause.Code
 	f.Advice, f.Command, f.merged = symptomAdvice(cause.Code), "", f.Code == cause.Code
 }
 

@@ -70,7 +70,7 @@ func checkTLSReload(q *inquiry, id model.BrokerID) {
 	listeners := slices.Sorted(maps.Keys(reasons))
 	q.add(draft{Code: CodeCertificateRejected, Severity: Warning, Culprit: brokerCulprit(id), Never: true,
 		Sentence: fmt.Sprintf("Node %d keeps its previous certificates on listener %s: %s", id, listeners[0], reasons[listeners[0]]),
-		Failure:  failureFacts{File: fileCause(q.Nodes[id].TLSReloadCauses[listeners[0]], reasons[listeners[0]])},
+		Failure:  failureFacts{File: q.Nodes[id].TLSReloadCauses[listeners[0]]},
 		Evidence: map[string]any{"listeners": listeners, "reason": reasons[listeners[0]]},
 		Advice: "Fix the keystore or truststore before restarting the node; it retries every 10 s. " +
 			"If the change is intended, set tidemark.ssl.reload.validation.enable=false."}, nil)

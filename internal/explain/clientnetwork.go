@@ -181,6 +181,6 @@ func (q *inquiry) pathFindingOf(hosts ...string) *draft {
 
 // timedOut reports whether connections were closed because packets did not arrive.
 func timedOut(e *report.Errors) bool {
-	errno := causeOf(e).Errno
+	errno := e.Cause.Errno
 	return errno == "ETIMEDOUT" || errno == "EHOSTUNREACH"
 }

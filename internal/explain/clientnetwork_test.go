@@ -29,7 +29,8 @@ func (e *Evidence) paths(id model.BrokerID, fault health.ClientFault, hosts stri
 }
 
 func (e *Evidence) stalls(client string) {
-	e.Nodes[1].Stalled = []report.StalledGroup{{Group: "g", Topic: "t", Client: client, Seconds: 60, CommitSeconds: 5, Lag: 9}}
+	_, host, _ := strings.Cut(client, " at ")
+	e.Nodes[1].Stalled = []report.StalledGroup{{Group: "g", Topic: "t", Client: client, Host: host, Seconds: 60, CommitSeconds: 5, Lag: 9}}
 }
 
 func TestClientNetwork(t *testing.T) {
@@ -77,8 +78,9 @@ func TestClientNetwork(t *testing.T) {
 	})
 }
 
-func (e *Evidence) closes(node model.BrokerID, reason string) {
-	e.fails(node, "", "", "CLIENT", 10).Message = reason
+func (e *Evidence) closes(node model.BrokerID, kind report.CauseKind, reason string) {
+	closed := e.fails(node, "", "", "CLIENT", 10)
+	closed.Cause.Kind, closed.Message = kind, reason
 }
 
 func TestFailedStepIsKept(t *testing.T) {
@@ -89,7 +91,7 @@ func TestFailedStepIsKept(t *testing.T) {
 	}
 	dir := func(reason string) func(*Evidence) {
 		return func(e *Evidence) {
-			e.Nodes[2].Dirs = []report.Dir{{Path: "/d", ID: model.DirectoryID{7}, Reason: reason}}
+			e.Nodes[2].Dirs = []report.Dir{{Path: "/d", ID: model.DirectoryID{7}, Reason: reason, Cause: report.QuotedFileCause(reason)}}
 		}
 	}
 	const offline, client = "LOG_DIR_OFFLINE disk 2:/d warning", "CLIENT_REJECTED client 10.0.0.9 warning"
@@ -110,108 +112,21 @@ func TestFailedStepIsKept(t *testing.T) {
 		{"EROFS", dir("write /d/t-0/0.log: read-only file system"), offline, "mount it read-write"},
 		{"EACCES", dir("open /d/t-0/0.log: permission denied"), offline, "the disk is not at fault"},
 		{"EIO", dir("sync /d/t-0/0.log: input/output error"), offline, "(EIO)"},
-		{"password", func(e *Evidence) { e.closes(1, `PLAIN authentication failed: wrong password for u`) }, client, "or password"},
+		{"password", func(e *Evidence) {
+			e.closes(1, report.CredentialsRejected, `PLAIN authentication failed: wrong password for u`)
+		}, client, "or password"},
 		{"two reasons", func(e *Evidence) {
-			e.closes(1, "TLS handshake failed: the client's certificate (CN=x) was rejected: expired")
-			e.closes(2, `PLAIN authentication failed: wrong password for u`)
+			e.closes(1, report.ClientCertificateRejected, "TLS handshake failed: the client's certificate (CN=x) was rejected: expired")
+			e.closes(2, report.CredentialsRejected, `PLAIN authentication failed: wrong password for u`)
 		}, client + "; " + client, "Renew the client's certificate"},
 		{"one broker's certificate", func(e *Evidence) {
 			e.paths(3, "", "").Hosts = nil
-			e.closes(3, "TLS handshake failed: the client rejected this node's certificate, which is x")
+			e.closes(3, report.NodeCertificateRejected, "TLS handshake failed: the client rejected this node's certificate, which is x")
 			e.Nodes[3].Errors[0].Host = "a"
 		}, "CLIENT_REJECTED broker 3 warning", "does not trust"},
 		{"a group is not a topic", func(e *Evidence) { e.fails(1, "OffsetCommit", "UNKNOWN_TOPIC_OR_PARTITION", "g", 10) },
 			"CLIENT_REJECTED client app at 10.0.0.9 warning", "requests for group g"},
 	})
-}
-
-func TestSuspects(t *testing.T) {
-	throttled := func(e *Evidence) {
-		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "alice", Quota: "producer_byte_rate", DelayMs: 500, Share: 0.5}}
-	}
-	password := func(e *Evidence) { e.closes(1, `SCRAM-SHA-256 authentication failed: wrong password for alice`) }
-	fails := func(code, resource string) func(*Evidence) {
-		return func(e *Evidence) { e.fails(1, "Produce", code, resource, 10) }
-	}
-	own := func(fault func(*Evidence), id model.BrokerID, c report.OwnChange) func(*Evidence) {
-		return func(e *Evidence) { fault(e); c.Ago = 30; e.Nodes[id].Changes = []report.OwnChange{c} }
-	}
-	tls := func(e *Evidence) { e.closes(1, "TLS handshake failed: EOF") }
-	reload := report.OwnChange{Kind: report.CertificateReloaded, Names: []string{"CLIENT"}}
-	upgrade := report.OwnChange{Kind: report.Reconfigured, OldVersion: "1", NewVersion: "2", Names: []string{"x"}}
-	nodesFail := func(e *Evidence) {
-		e.Nodes[2].ScramUsers = []report.ScramUser{{Name: "node"}}
-		e.link(2, anyNode, "", func(l *report.Link) { l.Contact, l.Rejected, l.Step = report.Refuses, true, report.StepAuthenticate })
-	}
-	credential := Change{Kind: report.CredentialChanged, User: "alice", Setting: "changed"}
-	for _, c := range []struct {
-		fault  func(*Evidence)
-		change Change
-		ago    time.Duration
-		want   string
-	}{
-		{throttled, Change{Kind: report.QuotaChanged, User: "alice", Setting: "producer_byte_rate"}, time.Minute, "quota of user alice"},
-		{throttled, Change{Kind: report.QuotaChanged, User: "bob", Setting: "producer_byte_rate"}, time.Minute, ""},
-		{password, credential, time.Minute, "the SCRAM credential of user alice was changed"},
-		{password, credential, time.Hour, ""},
-		{nodesFail, credential, time.Minute, ""},
-		{nodesFail, Change{Kind: report.CredentialChanged, User: "node", Setting: "changed"}, time.Minute, "credential of user node"},
-		{password, credential, time.Second, ""}, // after the onset
-		{password, Change{Kind: report.CredentialChanged, User: "bob"}, time.Minute, ""},
-		{own(tls, 1, reload), Change{}, 0, "broker 1 reloaded the certificates of listener CLIENT"},
-		{own(tls, 2, reload), Change{}, 0, ""},
-		{own(fails("UNKNOWN_SERVER_ERROR", "t"), 1, upgrade), Change{}, 0, "restarted with version 2 instead of 1 and a change of x"},
-		{own(fails("UNKNOWN_SERVER_ERROR", "t"), 2, upgrade), Change{}, 0, ""},
-		{fails("UNKNOWN_TOPIC_OR_PARTITION", "gone"), Change{Kind: report.TopicRemoved, Of: "topic gone"}, time.Minute,
-			"gone was deleted"},
-		{fails("UNKNOWN_TOPIC_OR_PARTITION", "gone"), Change{Kind: report.TopicRemoved, Of: "topic x"}, time.Minute, ""},
-		{fails("UNKNOWN_TOPIC_ID", model.TopicID{5}.String()),
-			Change{Kind: report.TopicRecreated, Of: "topic t", TopicID: model.TopicID{5}},
-			time.Minute, "t was deleted and created again"},
-		{func(e *Evidence) { e.stalls("app") }, Change{Kind: report.PartitionsAdded, Of: "topic t"}, time.Minute, "partitions were added"},
-		{func(e *Evidence) { e.waits(1, 2, "fetch") }, Change{Kind: report.ReassignmentStarted, Of: "topic t"}, time.Minute,
-			"a reassignment"},
-		{fails("UNSUPPORTED_VERSION", "t"), Change{Kind: report.FeatureChanged, Setting: "group.version"}, time.Minute, "group.version"},
-	} {
-		e := observedCluster()
-		c.fault(e)
-		c.change.At = e.At.Add(-c.ago)
-		e.Others = []Change{c.change}
-		f := explained(t, e, Scope{}).Findings[0]
-		if !strings.Contains(f.Sentence, c.want) || (f.Evidence["suspect"] == nil) != (c.want == "") {
-			t.Errorf("want %q: %s", c.want, f.Sentence)
-		}
-	}
-}
-
-func TestSettingsAreSuspectsOfAnOutageOnlyIfTheyCanCauseIt(t *testing.T) {
-	for _, c := range []struct {
-		setting, of string
-		down        []model.BrokerID
-		want        bool
-	}{
-		{"min.insync.replicas", OfAllBrokers, []model.BrokerID{3}, false},
-		{"min.insync.replicas", OfAllBrokers, []model.BrokerID{2, 3}, true}, // partitions are under min ISR
-		{"min.insync.racks", OfAllBrokers, []model.BrokerID{2, 3}, false},
-		{"log.retention.ms", OfAllBrokers, []model.BrokerID{2, 3}, false},
-		{"log.cleaner.threads", OfBrokerID(3), []model.BrokerID{3}, false},
-		{"listeners", OfBrokerID(3), []model.BrokerID{3}, true},
-	} {
-		e := observedCluster()
-		e.Image.Configs.Set(metadata.Resource{Type: metadata.BrokerResource}, map[string]string{"min.insync.replicas": "2"})
-		e.Away = map[model.BrokerID]time.Time{}
-		for _, id := range c.down {
-			e.leaves(id, report.Gone)
-			e.link(anyNode, id, "", func(l *report.Link) { l.Contact = report.Gone })
-			delete(e.Nodes, id)
-			e.Away[id] = e.At.Add(-time.Second)
-		}
-		e.Changes = []Change{{At: e.At.Add(-time.Minute), Of: c.of, Setting: c.setting}}
-		f := explained(t, e, Scope{}).Findings[0]
-		if f.Code != CodeBrokerDown || (f.Evidence["suspect"] != nil) != c.want {
-			t.Errorf("%+v: %s", c, f.Sentence)
-		}
-	}
 }
 
 func TestEmptyControllerDisks(t *testing.T) {

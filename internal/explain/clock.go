@@ -57,7 +57,7 @@ func checkClockSkew(q *inquiry) {
 
 // timestampSkew returns how many seconds a rejected timestamp was ahead of a clock, given as its offset from Asker's.
 func (q *inquiry) timestampSkew(e *report.Errors, clock time.Duration) (seconds float64, ok bool) {
-	cause := causeOf(e)
+	cause := e.Cause
 	return float64(cause.TimestampMs)/1000 - (float64(q.At.Add(clock).UnixMilli())/1000 - e.Ago), cause.Kind == report.BadTimestamp
 }
 
@@ -67,7 +67,7 @@ func (q *inquiry) addTimestampSkew(f *draft, e *report.Errors) {
 	if !ok {
 		return
 	}
-	timestamp := float64(causeOf(e).TimestampMs) / 1000
+	timestamp := float64(e.Cause.TimestampMs) / 1000
 	switch now := timestamp - skew; {
 	case skew > 100*now:
 		f.Sentence += "; the timestamps are probably in microseconds or nanoseconds instead of milliseconds"

@@ -156,7 +156,7 @@ func checkInternalTopics(q *inquiry) {
 			Evidence: map[string]any{"values": fmt.Sprintf("%s=%d", t.factor, q.factorTooHigh(active[i], t.factor))},
 			Advice:   fmt.Sprintf("Add brokers, or set %s=%d on every broker and restart them.", t.factor, len(q.Image.Brokers))}
 		failed := q.takeErrors(func(e *report.Errors) bool {
-			return e.Request == "FindCoordinator" && causeOf(e).Topic == t.topic && e.Ago <= lingerSeconds
+			return e.Request == "FindCoordinator" && e.Cause.Topic == t.topic && e.Ago <= lingerSeconds
 		})
 		verb, symptom := "will not", ""
 		if len(failed) > 0 {

@@ -146,7 +146,7 @@ func (d deletion) isResourceOf(e *report.Errors) bool {
 
 func (q *inquiry) deletedInUse(d deletion, list []*report.Errors) draft {
 	what, kind := "was deleted", report.TopicRemoved
-	f := draft{Code: CodeTopicDeleted, Severity: Warning, Culprit: named(OfTopic, d.topic), Since: &d.at, Never: true, suspected: true,
+	f := draft{Code: CodeTopicDeleted, Severity: Warning, Culprit: named(OfTopic, d.topic), Since: &d.at, Never: true,
 		Failure: failureFacts{KafkaError: list[0].Error}, harm: harm{errors: list},
 		Advice: "If the deletion was intended, stop these clients. Otherwise use tidemark backup restore, or create the topic again " +
 			"with its former partitions and configs and copy its records from a mirror, if any. Then restart the clients."}

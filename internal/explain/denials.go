@@ -68,7 +68,7 @@ func (q *inquiry) addDenials(f *draft, denials []report.Denial) {
 	}
 	if !d.Changed.IsZero() {
 		onset := d.Changed.Add(time.Duration(d.SecondsBefore * float64(time.Second)))
-		f.suspected, f.Since = true, &onset
+		f.Since = &onset
 		f.namePrincipal(q.principalOfACL(d.ACL, d.Changed))
 		f.Evidence["aclChanged"] = d.Changed.UTC().Format(time.RFC3339)
 	}

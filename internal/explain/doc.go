@@ -16,7 +16,7 @@
 // # Limits
 //
 // The histories of what applications normally do are in memory. An incident keeps its cause across restarts, unless no broker
-// can observe it for 5 minutes. A restarted broker takes its suspects from the audit log, except for ACLs and recreated topics.
+// can observe it for 5 minutes. A restarted broker takes the recent changes from the audit log, except for ACLs and recreated topics.
 // A broker keeps an hour of traffic, so only an open incident still has the cause of an older overload.
 //
 // # Adding a finding

@@ -42,7 +42,6 @@ type draft struct {
 	mayQueue       bool             // its pending operation may only be waiting behind the traffic of the broker's one log directory
 	merged         bool             // a finding with the same code and cause stands for it
 	demoted        bool             // the controller has already demoted the culprit
-	suspected      bool             // its own rule has named the change that preceded it
 
 	// The wording. Sentence has no final period, because render appends the impact and the clauses.
 	Sentence, Advice, Command string

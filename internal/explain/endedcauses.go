@@ -38,7 +38,7 @@ func (q *inquiry) addLastRefusal(id model.BrokerID, f *draft) {
 	f.Sentence += fmt.Sprintf("; when it last ran, its handshakes with %s failed (%s)", nodeList("node", witnesses), last.Error)
 	f.Evidence["refusal"], f.Failure.Step, f.Never = last.Error, last.Step, true
 	f.Advice = "Fix the cause of the failed handshakes first, then start the node. " +
-		handshakeAdvice(last.Step, handshakeCause(last.Cause, last.Error))
+		handshakeAdvice(last.Step, last.Cause)
 }
 
 // addPeerRejection adds the reason for which other nodes close the connections of a broker that cannot join. It may never
@@ -59,7 +59,7 @@ func (q *inquiry) addPeerRejection(id model.BrokerID, f *draft) {
 	e := rejected[0]
 	f.Sentence += fmt.Sprintf("; controller %d rejects the connections from its host (%s)", e.Node, e.Message)
 	f.Failure.Step, f.Never = failureOf(e).step, true
-	f.Advice = "Fix the cause of the failed handshakes, then restart the node. " + handshakeAdvice(f.Failure.Step, causeOf(e))
+	f.Advice = "Fix the cause of the failed handshakes, then restart the node. " + handshakeAdvice(f.Failure.Step, e.Cause)
 }
 
 func (q *inquiry) isHostOf(ip string, id model.BrokerID) bool {

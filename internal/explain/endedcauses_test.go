@@ -30,18 +30,16 @@ func TestCauseOutlastsExit(t *testing.T) {
 
 func TestCertificateNotYetValid(t *testing.T) {
 	const client = "CLIENT_REJECTED client 10.0.0.9 warning"
-	rejected := func(when string) func(*Evidence) {
-		return func(e *Evidence) {
-			e.closes(1, "TLS handshake failed: the client's certificate (CN=x) was rejected: x509: certificate has expired or is not "+
-				"yet valid: current time 2026-01-01T00:00:00Z is "+when)
-		}
+	rejected := func(kind report.CauseKind) func(*Evidence) {
+		return func(e *Evidence) { e.closes(1, kind, "the client's certificate (CN=x) was rejected") }
 	}
 	runCases(t, []diagnosisCase{
-		{"early", rejected("before 2026-01-01T02:00:00Z"), client, "Compare the clocks"},
-		{"expired", rejected("after 2025-01-01T02:00:00Z"), client, "Renew"},
+		{"early", rejected(report.CertificateNotYetValid), client, "Compare the clocks"},
+		{"expired", rejected(report.ClientCertificateRejected), client, "Renew"},
 		{"of a node", func(e *Evidence) {
 			e.link(anyNode, 3, "", func(l *report.Link) {
 				l.Contact, l.Step, l.Error = report.Refuses, report.StepTLS, "the server certificate (CN=n3) isn't valid before 2027"
+				l.Cause.Kind = report.CertificateNotYetValid
 			})
 		}, "BROKER_REFUSES broker 3 warning", "Compare the clocks"},
 	})
@@ -76,6 +74,7 @@ func TestBlockedFilesAfterFailover(t *testing.T) {
 		}
 		n := e.Nodes[3]
 		n.Short, n.Shortage, n.Disks[0].StalledSince = "open /d/x: no space left on device", model.Shortage("inodes"), start
+		n.ShortCause = report.QuotedFileCause(n.Short)
 		f := explained(t, e, Scope{}).Findings[0]
 		if f.Code != CodeFilesWait || f.AffectsClients != leads || (f.Severity == Critical) != leads {
 			t.Errorf("leads=%t: %+v", leads, f)

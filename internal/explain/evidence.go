@@ -98,8 +98,6 @@ type Change struct {
 
 	By            string `json:",omitempty"` // the principal and its address, from the audit log
 	ValuesUnknown bool   `json:",omitempty"` // only the audit log has the change
-
-	settings []string // that a restart changed; Setting lists the first few
 }
 
 // Placed is a partition's metadata with its name and ISR requirements.

@@ -78,7 +78,7 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		"requests time out":            {held: 6000, delayMs: 40_000, alerts: true},
 	} {
 		e := observedCluster()
-		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", Quota: "producer_byte_rate", Share: 0.9,
+		e.Nodes[1].ThrottledClients = []report.ThrottledClient{{Client: "app", ClientID: "app", Quota: "producer_byte_rate", Share: 0.9,
 			DelayMs: cmp.Or(c.delayMs, 2000),
 			History: &report.ThrottleHistory{FreeSeconds: c.free, HeldSeconds: c.held, QueuedSeconds: c.queued}}}
 		e.Others = []Change{{Kind: report.QuotaChanged, Setting: "producer_byte_rate", ClientID: "app", Old: c.old, New: "100",
@@ -88,8 +88,6 @@ func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 		}
 		if a := Explain(e, Scope{}); len(a.Findings) != 1 || alerts(a) != c.alerts {
 			t.Errorf("%s: %+v", name, a.Findings)
-		} else if text := a.Findings[0].Sentence; c.changedAgo > 3600 && !strings.Contains(text, "was changed earlier") {
-			t.Errorf("%s: %s", name, text)
 		}
 	}
 }

@@ -77,7 +77,7 @@ func Explain(e *Evidence, s Scope) Answer {
 	a.Breakdown = q.table
 	a.Sentence, a.Healthy = q.verdict(a.Findings)
 	if !a.Healthy && !e.HideConfigValues {
-		a.OtherChanges = q.otherChanges()
+		a.OtherChanges = q.recentChanges()
 	}
 	if e.HideConfigValues {
 		for i := range a.Findings {
@@ -130,9 +130,8 @@ var detectRemaining = []func(*inquiry){
 	checkClientRates,
 }
 
-// joinCauses needs all findings with all their harm. It decides why requests wait, which findings are consequences or planned,
-// and which changes preceded them.
-var joinCauses = []func(*inquiry){findCauses, joinSideEffects, markMaintenance, joinOfflineRacks, nameSuspects}
+// joinCauses needs all findings with all their harm. It decides why requests wait, and which findings are consequences or planned.
+var joinCauses = []func(*inquiry){findCauses, joinSideEffects, markMaintenance, joinOfflineRacks}
 
 // inquiry holds the state of one Explain call.
 type inquiry struct {
@@ -155,8 +154,6 @@ type inquiry struct {
 	slow         *health.Verdict         // nil if no broker stands out
 	clientErrors []*report.Errors        // that no finding has taken yet
 	observed     []report.Errors         // Answer.Symptoms
-	changes      []Change                // see operatorChanges
-	suspected    []string                // the descriptions of those that a finding names
 }
 
 // symptom is a replica that isn't in sync, or a partition without a leader.

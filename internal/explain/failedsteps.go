@@ -51,10 +51,10 @@ func (g *linkGroup) addFailedStep(f *draft) { // flat switch
 		f.Sentence += "; small requests get a response, and large ones do not"
 		advice = mtuAdvice
 	case l.Step == report.StepTLS:
-		advice = "The TLS handshake fails. " + handshakeAdvice(l.Step, handshakeCause(l.Cause, l.Error)) +
+		advice = "The TLS handshake fails. " + handshakeAdvice(l.Step, l.Cause) +
 			" Changed keystores and truststores are reloaded within 10 s, without a restart."
 	case l.Step == report.StepAuthenticate:
-		advice = "SASL authentication fails. " + handshakeAdvice(l.Step, handshakeCause(l.Cause, l.Error))
+		advice = "SASL authentication fails. " + handshakeAdvice(l.Step, l.Cause)
 	case l.Errno == "EMFILE" || l.Errno == "ENFILE" || l.Errno == "EADDRNOTAVAIL":
 		advice = fmt.Sprintf("Node %d has no free file descriptor or source port (%s). Check its limits.", l.From, l.Errno)
 	case l.Step == report.StepConnect && slices.Contains([]string{"EHOSTUNREACH", "ENETUNREACH", "EPERM", "EACCES"}, l.Errno):
@@ -165,13 +165,13 @@ var connectionFailures = map[report.CauseKind]connectionFailure{
 
 // failureOf returns the zero value for an unknown reason.
 func failureOf(e *report.Errors) connectionFailure {
-	return connectionFailures[causeOf(e).Kind]
+	return connectionFailures[e.Cause.Kind]
 }
 
 // failAlike reports whether connections were closed for the same reason, or both for an unknown one.
 func failAlike(a, b *report.Errors) bool {
 	bothUnknown := failureOf(a).step == "" && failureOf(b).step == ""
-	x, y := causeOf(a).Kind, causeOf(b).Kind
+	x, y := a.Cause.Kind, b.Cause.Kind
 	return x == y || bothUnknown && x != report.StoppedServing && y != report.StoppedServing
 }
 

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"time"
 
 	"tidemark/internal/diagnosis/breakdown"
@@ -48,7 +49,7 @@ type Finding struct {
 	// Leads marks the cause of an open incident; see Answer.AddIntermittent.
 	Leads bool `json:"-"`
 
-	// About is the subject in a form that programs can compare. It is nil in the answers of 0.4 and earlier.
+	// About is the subject in a form that programs can compare. It is nil in a finding that was too large to store.
 	About *Subject `json:"about,omitempty"`
 }
 
@@ -67,6 +68,16 @@ type Subject struct {
 	ClientID string `json:"clientId,omitempty"`
 	// Hosts are those of the clients.
 	Hosts []string `json:"-"`
+}
+
+func (f *Finding) subject() Subject { return *cmp.Or(f.About, &Subject{}) }
+
+// memberSubject has the host of a group member, or none without a member.
+func memberSubject(host string) Subject {
+	if host == "" {
+		return Subject{}
+	}
+	return Subject{Hosts: []string{host}}
 }
 
 // Severity ranks the impact of a finding.
@@ -113,7 +124,7 @@ type Answer struct {
 	Healthy  bool      `json:"healthy"`
 	Findings []Finding `json:"findings"`
 	Unknown  []string  `json:"unknown,omitempty"` // information that was unavailable
-	// OtherChanges are the recent changes that no finding suspects, newest first. A healthy answer has none.
+	// OtherChanges are the recent changes, newest first. A healthy answer has none.
 	OtherChanges []string `json:"otherChanges,omitempty"`
 	// Copying is the catch-up progress of followers outside the ISR.
 	Copying []Copying `json:"copying,omitempty"`

@@ -258,7 +258,9 @@ func TestExplain(t *testing.T) {
 			e.Nodes[1].ControllerLatency = &report.ControllerLatency{Requests: 40, CommitMs: 9400}
 		}, "CONTROLLER_SLOW controller 1 warning: Controller 1 is slow: committing a metadata change takes 9.4 s: " +
 			"3 partitions are under-replicated."},
-		{"no descriptors", threeByThree, func(e *Evidence) { e.Nodes[2].Short = "open x: too many open files" },
+		{"no descriptors", threeByThree, func(e *Evidence) {
+			e.Nodes[2].Short, e.Nodes[2].ShortCause = "open x: too many open files", report.Cause{Kind: report.FileError, Errno: "EMFILE"}
+		},
 			"FILES_WAIT broker 2 critical: Broker 2 has no file descriptors left."},
 		{"a broker has as many connections as it may open files", threeByThree, func(e *Evidence) {
 			e.Nodes[2].ConnectionLimits = []report.ConnectionLimit{{Side: "clients", Open: 450, Most: 450, Away: 5107, Address: "10.0.0.9",
@@ -468,24 +470,6 @@ func TestMoveInNumbers(t *testing.T) {
 	}
 }
 
-// TestChangeBeside: the newest change of a setting that fits stands beside a fault, and no other.
-func TestChangeBeside(t *testing.T) {
-	e := cluster(threeByThree)
-	change := func(minutes int, of, name string) {
-		e.Changes = append(e.Changes, Change{At: start.Add(time.Duration(-minutes) * time.Minute), Of: of, Setting: name, New: "9"})
-	}
-	change(8, "topic t", "max.message.bytes")
-	change(7, "topic t", "segment.bytes")
-	change(6, "topic other", "segment.bytes")
-	change(25, "topic t", "retention.ms")
-	e.lags("t", 0, report.Follower{Broker: 3, Causes: []replicastate.Cause{replicastate.CauseAppendFailed}, Lag: 10})
-	want := "segment.bytes of topic t from the default to 9 at 1970-01-01T00:09:40Z"
-	if f := explained(t, e, Scope{}).Findings[0]; f.Evidence["changed"] != want ||
-		f.Evidence["alsoChanged"] != "max.message.bytes of topic t was changed" {
-		t.Errorf("%+v, want %s", f.Evidence, want)
-	}
-}
-
 func lines(list []Finding) string {
 	var out []string
 	for _, f := range list {
@@ -536,14 +520,4 @@ func configureSystemTopic(img *metadata.Image, topic string) {
 		configs = map[string]string{"cleanup.policy": "compact"}
 	}
 	img.Configs.Set(metadata.Resource{Type: metadata.TopicResource, Name: topic}, configs)
-}
-
-func TestRemovedSegmentsHaveNoSuspect(t *testing.T) {
-	e := cluster(threeByThree)
-	e.Nodes[1].FailedReplicas = []report.FailedReplica{{Topic: "t", Reason: "below offset 9", Online: true}}
-	e.Changes = []Change{{At: start.Add(-time.Minute), Of: OfAllBrokers, Setting: "num.io.threads", New: "9"}}
-	e.Others = []Change{{At: start.Add(-time.Minute), Kind: report.FeatureChanged, Setting: "share.version"}}
-	if f := explained(t, e, Scope{}).Findings[0]; f.Code != CodeSegmentsRemoved || f.Evidence["suspect"] != nil {
-		t.Errorf("%s: %s", f.Code, f.Sentence)
-	}
 }

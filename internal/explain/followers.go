@@ -43,7 +43,7 @@ func checkLogDirs(q *inquiry) {
 					f.Severity = impactOf(of).severity()
 				}
 			} else {
-				f.Failure.File = fileCause(d.Cause, d.Reason)
+				f.Failure.File = d.Cause
 			}
 			f.Evidence = map[string]any{"freeBytes": d.Free, "totalBytes": d.Total}
 			if d.Shortage != "" {
@@ -136,7 +136,7 @@ func byPath(s *symptom) party     { return pathCulprit(s.p.Leader, s.replica) }
 
 func byFetchers(*symptom) party { return named(OfSetting, "num.replica.fetchers") }
 func byThrottle(s *symptom) party {
-	if followerCause(s.reported).Kind == report.LeaderQuota {
+	if s.reported.Cause.Kind == report.LeaderQuota {
 		return named(OfSetting, "leader.replication.throttled.rate")
 	}
 	return named(OfSetting, followerRate)

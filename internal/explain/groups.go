@@ -70,7 +70,7 @@ func isRestarting(r *report.Rebalancing) bool {
 
 func rebalancingFinding(r report.Rebalancing, stalled []report.StalledGroup) draft {
 	f := draft{Code: CodeGroupRebalancing, Severity: Warning, Culprit: named(OfGroup, r.Group),
-		About:    memberSubject(r.Host, r.Client),
+		About:    memberSubject(r.Host),
 		Evidence: map[string]any{"client": r.Client, "member": r.Member, "rebalances": r.Rebalances, "trigger": r.Trigger}}
 	what := fmt.Sprintf("has left and joined again %d times", r.Returns)
 	f.Advice = "That consumer is restarting, or exceeds max.poll.interval.ms between polls. Check its log; " +
@@ -157,7 +157,7 @@ func checkStalledGroups(q *inquiry) {
 				About(g.Seconds), count(int(g.Lag), "record is", "records are"))
 			f := draft{Code: CodeGroupStalled, Severity: Warning, Culprit: named(OfGroup, g.Group),
 				Sentence: fmt.Sprintf("Group %s has stopped making progress: %s", g.Group, position),
-				About:    memberSubject(g.Host, g.Client),
+				About:    memberSubject(g.Host),
 				Evidence: map[string]any{"client": g.Client, "offset": g.Offset, "lag": g.Lag,
 					"stalledPartitions": g.Partitions},
 				Advice: "Check that consumer's log and threads: it may be blocked, or fail on an invalid or corrupt record there."}

@@ -1,12 +1,12 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"tidemark/internal/diagnosis/report"
-	"tidemark/internal/legible"
 	"tidemark/internal/model"
 )
 
@@ -70,22 +70,6 @@ func isRackAware(selectorClass string) bool { return strings.Contains(selectorCl
 // isPlaceholder recognizes what package mask puts in place of a name or a config value.
 func isPlaceholder(text string) bool { return strings.HasPrefix(text, "[hidden") }
 
-func (c Change) topic() (name string, ok bool) { return strings.CutPrefix(c.Of, "topic ") }
-
-// configFlag selects the change's resource for tidemark config, or is "".
-func (c Change) configFlag() string {
-	if topic, ok := c.topic(); ok {
-		return "--topic=" + legible.ShellWord(topic)
-	}
-	if id, ok := strings.CutPrefix(c.Of, "broker "); ok {
-		return "--broker=" + legible.ShellWord(id)
-	}
-	if c.Of == OfAllBrokers {
-		return "--cluster"
-	}
-	return ""
-}
-
 // throttlesFollower reports whether a topic's list of throttled followers has a replica on the broker.
 func (q *inquiry) throttlesFollower(topic string, id model.BrokerID) bool {
 	list := q.Image.TopicConfig(topic)["follower.replication.throttled.replicas"]
@@ -95,14 +79,18 @@ func (q *inquiry) throttlesFollower(topic string, id model.BrokerID) bool {
 	})
 }
 
-// isFormOf reports whether a config name is a setting, or a prefixed form such as advertised.X or listener.name.L.X.
-func isFormOf(name, setting string) bool {
-	return name == setting || strings.HasSuffix(name, "."+setting)
-}
+func (c Change) topic() (name string, ok bool) { return strings.CutPrefix(c.Of, "topic ") }
 
 // isFromMirror recognizes a mirror's default client ID.
 func isFromMirror(m report.Missed) bool { return strings.HasPrefix(m.ClientID, "tidemark-mirror-") }
 
-func hasAnyPart(config string, parts []string) bool {
-	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(config, part) })
+// notReadyCause returns a system error that a readiness check quotes. The checks have only text.
+func notReadyCause(n *report.Node) report.Cause {
+	return report.QuotedFileCause(strings.Join(n.NotReady, "; "))
+}
+
+// followerCause returns what a follower's Causes do not say: whose quota throttles it, or why its appends fail. A follower
+// passes that error to its leader as text.
+func followerCause(f *report.Follower) report.Cause {
+	return cmp.Or(f.Cause, report.QuotedFileCause(f.Why))
 }

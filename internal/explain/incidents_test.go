@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -119,11 +118,12 @@ func TestCauseComesBeforeTheLimit(t *testing.T) {
 	}
 	overdue := func(e *Evidence) {
 		e.Nodes[1].Events = []report.NodeEvent{{Kind: report.SuddenRetention, At: e.At, Topic: "t", Records: 5,
-			Detail: "retention deleted offsets 0 to 4: their latest timestamp, 1970-01-21T19:31:48Z, was long past the retention time"}}
+			Detail: "retention deleted offsets 0 to 4: their latest timestamp, 1970-01-21T19:31:48Z, was long past the retention time",
+			Cause:  report.Cause{Kind: report.BadTimestamp, TimestampMs: 1_798_308_000}}}
 	}
 	rejected := func(ms int64) func(*Evidence) {
 		return func(e *Evidence) {
-			e.fails(1, "Produce", "INVALID_TIMESTAMP", "t", 10).Message = fmt.Sprintf("timestamp %d is outside [0, 1]", ms)
+			e.fails(1, "Produce", "INVALID_TIMESTAMP", "t", 10).Cause = report.Cause{Kind: report.BadTimestamp, TimestampMs: ms}
 		}
 	}
 	const client = "CLIENT_REJECTED client app at 10.0.0.9 warning"
@@ -155,7 +155,7 @@ func TestCauseComesBeforeTheLimit(t *testing.T) {
 			e.Nodes[1].Denials = []report.Denial{d}
 		}, client, "has not authenticated"},
 		{"an OpenSSL client that backs off", func(e *Evidence) {
-			e.closes(1, "TLS handshake failed: local error: tls: bad record MAC")
+			e.closes(1, report.UnencryptedAlert, "TLS handshake failed: local error: tls: bad record MAC")
 			e.Nodes[1].Errors[0].Active, e.Nodes[1].Errors[0].Ago = 2, 11
 		}, "CLIENT_REJECTED client 10.0.0.9 warning", "rejected this node's certificate"},
 		{"a CA", func(e *Evidence) { e.Nodes[1].Certificates = []report.Certificate{{Role: "authority", NotAfter: e.At}} },

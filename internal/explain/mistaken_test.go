@@ -118,32 +118,6 @@ func TestRefusedConnectionOutweighsATimeout(t *testing.T) {
 	}
 }
 
-// The host was already short of CPU when the setting was changed, so the change is no suspect.
-func TestSymptomHidesNoChange(t *testing.T) {
-	e := observedCluster()
-	e.waits(1, 2, "return")
-	e.carries(2, 125, 125)
-	e.Nodes[2].CPUWait, e.Nodes[2].Load.DelayedAgo = 0.98, 100
-	e.Changes = []Change{{At: e.At.Add(-time.Minute), Of: OfAllBrokers, Setting: "compression.type"}}
-	if a := Explain(e, Scope{}); len(a.OtherChanges) != 1 || strings.Contains(a.Sentence, "compression") {
-		t.Errorf("%q: %s", a.OtherChanges, lines(a.Findings))
-	}
-}
-
-func TestChangeOfABusyTopicIsASuspectOfItsLeadersCPU(t *testing.T) {
-	for leader, suspected := range map[model.BrokerID]bool{2: true, 3: false} {
-		e := observedCluster()
-		e.waits(1, 2, "return")
-		e.carries(2, 125, 125)
-		e.Nodes[2].CPUWait, e.Nodes[leader].Traffic = 0.98, []report.TopicTraffic{{Topic: "logs", BytesPerSecond: 157e3}, {Topic: "idle"}}
-		e.Changes = []Change{{At: e.At.Add(-22 * time.Second), Of: OfTopicNamed("logs"), Setting: "compression.type"},
-			{At: e.At.Add(-21 * time.Second), Of: OfTopicNamed("idle"), Setting: "compression.type"}}
-		if a := Explain(e, Scope{}); strings.Contains(a.Sentence, "compression.type of topic logs was changed") != suspected {
-			t.Errorf("with the leader %d: %s", leader, lines(a.Findings))
-		}
-	}
-}
-
 func TestBrokerThatSendsItsClientsAwayBlamesNoClient(t *testing.T) {
 	for name, state := range map[string]func(*Evidence){
 		"it has recovered":         func(*Evidence) {},
@@ -161,7 +135,7 @@ func TestBrokerThatSendsItsClientsAwayBlamesNoClient(t *testing.T) {
 func TestDismissedClientsHideNoRejection(t *testing.T) {
 	e := observedCluster()
 	e.fails(1, "", "", "CLIENT", 20).Cause.Kind = report.StoppedServing
-	e.closes(1, "unknown API key")
+	e.closes(1, report.OtherCause, "unknown API key")
 	if a := Explain(e, Scope{}); !strings.Contains(a.Sentence, "unknown API key") {
 		t.Error(lines(a.Findings))
 	}

@@ -143,7 +143,7 @@ func checkClientQuotas(q *inquiry) {
 		h := worst[k]
 		f := draft{Code: CodeClientThrottled, Severity: Note, Culprit: named(OfClient, h.Client), Sentence: throttleSentence(h),
 			AffectsClients: q.throttleHarms(h), Starves: q.starves(h),
-			About:    quotaSubject(h),
+			About:    Subject{Setting: h.Quota, User: h.User, ClientID: h.ClientID},
 			Evidence: map[string]any{"quota": h.Quota, "delayMs": h.DelayMs, "throttledShare": h.Share},
 			Advice:   "Raise the quota if the client needs more throughput. Throttling does not indicate a broker problem."}
 		if nearsDeliveryTimeout(h) {

@@ -87,12 +87,10 @@ func (q *inquiry) saturatedBy(f *draft) (Resource, []model.BrokerID) {
 			resource = f.Cause.Resource
 		}
 	}
-	change, _, changed := q.changeOnPath(f)
-	ownSetting := f.held || changed && q.isLocated(f) && change.isOfNode(f.Culprit.Nodes[0])
 	// A follower that catches up uses all that it can get.
 	harmless := f.ETASeconds != nil && !f.Code.has(harmsClients) && f.harm.writesWaitMs == 0 && len(f.harm.symptoms) == 0
 	paused := f.bottleneck.resource == OnProcess || f.Cause.Resource == OnProcess && f.Code != CodeRequestsSlow
-	if ownSetting || harmless || paused || q.hasSlowerEnd(ends, resource) {
+	if f.held || harmless || paused || q.hasSlowerEnd(ends, resource) {
 		return resource, nil
 	}
 	if _, leaders := q.ends(f); resource == OnLink && len(f.bottleneck.brokers) == 0 { // a full link makes all followers look slow

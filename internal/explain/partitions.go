@@ -96,8 +96,6 @@ func (q *inquiry) unknown() (out []string) {
 	for _, id := range q.unobserved() {
 		if n := q.Nodes[id]; n != nil && n.Incomplete {
 			out = append(out, fmt.Sprintf("Broker %d could not inspect its partitions in time.", id))
-		} else if n != nil {
-			out = append(out, fmt.Sprintf("Broker %d runs an older release, which does not report client errors or latency.", id))
 		}
 	}
 	for i := range q.partitions {

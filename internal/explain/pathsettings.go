@@ -1,12 +1,10 @@
 package explain
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	"tidemark/internal/configdef"
-	"tidemark/internal/legible"
 	"tidemark/internal/model"
 )
 
@@ -14,7 +12,7 @@ var flushSettings = []string{"flush.messages", "flush.ms", "log.flush.interval.m
 	"log.flush.scheduler.interval.ms"}
 
 // pathSettings are the broker and topic configs that can make requests wait for each resource.
-// Undoing a change of one deletes no records.
+// Restoring the default of one deletes no records.
 var pathSettings = map[Resource][]string{
 	OnTimer: {"replica.fetch.min.bytes", "replica.fetch.wait.max.ms", "replica.fetch.backoff.ms"},
 	OnLink: {"replica.fetch.max.bytes", "replica.fetch.response.max.bytes", "replica.socket.receive.buffer.bytes",
@@ -110,46 +108,4 @@ func (f *draft) nameSettings(settings []chosenSetting) {
 	}
 	f.amend("settings on that path that are not defaults: " + wordList(names))
 	f.Evidence["values"] = wordList(values)
-}
-
-// changeOnPath returns the latest suspected change of a setting on the path to the finding's resource, or to any if that is a guess.
-func (q *inquiry) changeOnPath(f *draft) (c Change, setting string, found bool) {
-	resources := []Resource{f.Cause.Resource}
-	if f.Code == CodeRequestsSlow || f.Cause.Resource == OnTimer && !f.held {
-		resources = []Resource{OnTimer, OnLink, OnDisk, OnProcess}
-	}
-	for _, c := range q.suspectsOf(f) {
-		if c.At.Before(q.onsetTime(f).Add(-suspectClose)) {
-			continue
-		}
-		for _, resource := range resources {
-			if i := slices.IndexFunc(pathSettings[resource], c.changed); i >= 0 {
-				return c, pathSettings[resource][i], true
-			}
-		}
-	}
-	return Change{}, "", false
-}
-
-// adviseRevert has a command for a dynamic config whose previous value is known.
-func (q *inquiry) adviseRevert(f *draft, c Change) {
-	f.Advice, f.Command = "Undo that change, unless it is worth the delay.", ""
-	if c.Old == "" && (c.Setting == configdef.FlushMessages.Name || c.Setting == configdef.BrokerFlushMessages) {
-		// Unsetting it changes nothing, or silently inherits an opt-out.
-		f.Advice = "Check the fsync latency of the disks. Flushing lets acknowledged records survive a power loss."
-		return
-	}
-	target := c.configFlag()
-	valuesKnown := !c.ValuesUnknown && c.Old != c.New && !isPlaceholder(c.Old)
-	if c.Kind != "" || target == "" || !valuesKnown {
-		return
-	}
-	f.Advice = "Undo that change, unless it is worth the delay:"
-	if slices.Contains(flushSettings, c.Setting) {
-		f.Advice = "Undo that change, unless it is worth the delay. Fewer records then survive a power loss of all replicas:"
-	}
-	f.Command = fmt.Sprintf("tidemark config unset %s %s %s", q.bootstrap(), target, legible.ShellWord(c.Setting))
-	if c.Old != "" {
-		f.Command = fmt.Sprintf("tidemark config set %s %s %s", q.bootstrap(), target, legible.ShellWord(c.Setting+"="+c.Old))
-	}
 }

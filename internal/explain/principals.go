@@ -9,7 +9,7 @@ import (
 // ACLChanged is the kind of an audited ACL creation or deletion. Its Setting is the permission, principal and operation.
 const ACLChanged report.ChangeKind = "acl-changed"
 
-// namePrincipal adds who made the change that a finding suspects, if the audit log has that.
+// namePrincipal adds who made the change that a finding names, if the audit log has that.
 func (f *draft) namePrincipal(by string) {
 	if by != "" {
 		f.Evidence["changedBy"] = by

@@ -25,12 +25,8 @@ func adviseOnRepair(f *draft, n *report.Node, tp model.TopicPartition) {
 	if i < 0 {
 		return
 	}
-	switch state := n.Repairs[i].State; {
-	case repairSteps[state] != "":
+	if state := n.Repairs[i].State; repairSteps[state] != "" {
 		f.Advice = fmt.Sprintf("The repair of %s is waiting, because %s. %s %s", tp, state.Describe(), repairSteps[state], f.Advice)
-	case state != "" && state.Describe() == "":
-		f.Advice = fmt.Sprintf("The repair of %s is waiting (%s), because the broker runs release 0.6. If that lasts, upgrade it. %s",
-			tp, state, f.Advice)
 	}
 }
 

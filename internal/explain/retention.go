@@ -83,8 +83,8 @@ func (q *inquiry) overdueTimestamp(topic string) time.Time {
 	events, _ := q.recentEvents(report.SuddenRetention, timestampWindow)
 	for _, tp := range slices.SortedFunc(maps.Keys(events), model.TopicPartition.Compare) {
 		for _, e := range events[tp] {
-			if cause := retentionCause(e); cause.Kind == report.BadTimestamp && tp.Topic == topic {
-				return time.UnixMilli(cause.TimestampMs).UTC()
+			if e.Cause.Kind == report.BadTimestamp && tp.Topic == topic {
+				return time.UnixMilli(e.Cause.TimestampMs).UTC()
 			}
 		}
 	}

@@ -42,7 +42,7 @@ func (q *inquiry) addExitCause(id model.BrokerID, f *draft) {
 		q.addLastRefusal(id, f)
 		return
 	}
-	f.Failure.File = fileCause(x.Cause, x.Reason)
+	f.Failure.File = x.Cause
 	f.Sentence = fmt.Sprintf("%s exited after a fatal error (%s)", q.nodeLabel(id), x.Reason)
 	f.Evidence["exitReason"], f.Advice, f.Never = x.Reason, "Fix the cause of that error, then start the node.", true
 }
@@ -68,7 +68,7 @@ func checkCrashLoops(q *inquiry) {
 			Sentence: fmt.Sprintf("Broker %s is in a crash loop: it %s", q.brokerLabel(id), text),
 			Advice:   "Check the end of its log, the kernel log for out-of-memory kills, and its liveness probe."}
 		if x, ok := q.lastExit(id); ok && q.At.Sub(x.At) < report.RestartWindow {
-			f.Failure.File = fileCause(x.Cause, x.Reason)
+			f.Failure.File = x.Cause
 			f.Sentence, f.Advice = f.Sentence+" (last fatal error: "+x.Reason+")", "Fix the cause of that error."
 		}
 		if i := q.findingFor(id); i >= 0 {

@@ -202,7 +202,7 @@ func stalledWindowFinding(w report.ShareWindow) (f draft, stalled bool) {
 	tp, width := sharePartition(w.Topic, w.Partition), int64(w.End-w.Start)
 	f = draft{Code: CodeShareStalled, Evidence: map[string]any{"offset": w.Start, "deliveryCount": w.HeadCount, "client": w.Client,
 		"member": w.Member, "lag": max(int64(w.Readable-w.Start)-w.Finished, 0), "inFlight": w.InFlight, "lockTimeouts": w.LockTimeouts}}
-	f.About = memberSubject(w.Host, w.Client)
+	f.About = memberSubject(w.Host)
 	record := fmt.Sprintf("the record at offset %d (delivery %d of %d)", w.Start, w.HeadCount, w.DeliveryLimit)
 	member := "member " + nameOr(w.Client, w.Member)
 	if w.Head == report.HeadAvailable && w.LockTimeouts > 0 && w.IdleSeconds >= w.LockSeconds+stalledSeconds {

@@ -30,7 +30,7 @@ func TestLongRoundTripsAreNoPartition(t *testing.T) {
 	fenced := func(e *Evidence) {
 		restarts(e)
 		e.Nodes[1].Events = []report.NodeEvent{{Kind: report.Fenced, Broker: 3, BrokerEpoch: 7, At: e.At, Detail: "no heartbeat"}}
-		e.closes(3, "this broker reaches neither a controller nor another broker")
+		e.closes(3, report.OtherCause, "this broker reaches neither a controller nor another broker")
 	}
 	firstQuery := func(e *Evidence) {
 		e.link(1, 3, "", func(l *report.Link) { l.RTTMs = 0 })

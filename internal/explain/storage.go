@@ -35,7 +35,7 @@ func stalledByShortage(n *report.Node) bool {
 // blockedFiles is the finding for a node whose file operations wait for a resource.
 func (q *inquiry) blockedFiles(n *report.Node) draft {
 	f := draft{Code: CodeFilesWait, Severity: Critical, Culprit: q.nodeCulprit(n.ID), Since: &n.ShortSince,
-		Failure:  failureFacts{File: fileCause(n.ShortCause, n.Short)},
+		Failure:  failureFacts{File: n.ShortCause},
 		Evidence: map[string]any{"error": n.Short},
 		Advice:   "Free up space on the disk named in the error. The broker resumes automatically."}
 	node := q.nodeLabel(n.ID)
@@ -76,7 +76,7 @@ func checkFailedReplicas(q *inquiry) {
 			q.add(draft{Code: CodeReplicaOffline, Culprit: brokerCulprit(n.ID), Never: true,
 				Sentence: fmt.Sprintf("Broker %s has taken %s offline (%s)", q.brokerLabel(n.ID),
 					count(len(failed), "replica", "replicas"), describeFailed(example)),
-				Failure: failureFacts{File: fileCause(example.Cause, example.Reason)},
+				Failure: failureFacts{File: example.Cause},
 				Advice: "Fix the cause, then restart the broker. If only some of a replica's files were removed, restore them, " +
 					"or remove its whole directory while the broker is stopped, so that it is copied from the leader."},
 				q.claim(func(s *symptom) bool {

@@ -138,7 +138,7 @@ func (q *inquiry) hasCause(e *report.Errors) bool {
 	if cause != nil && e.Request == "" {
 		// A broker that has lost the controllers sends its clients away.
 		cutOff := cause.Code == CodeNetwork && cause.Culprit.is(brokerCulprit(e.Node)) && !q.Image.IsActive(e.Node)
-		return cause.Code.has(closesConnections) || cutOff && failureOf(e).step == "" || causeOf(e).Kind == report.StoppedServing
+		return cause.Code.has(closesConnections) || cutOff && failureOf(e).step == "" || e.Cause.Kind == report.StoppedServing
 	}
 	return cause != nil
 }
@@ -166,7 +166,7 @@ func checkErrors(q *inquiry) {
 		switch {
 		case first.Request == "" && q.hasCause(first):
 			q.rootCause().attach(closedConnections, first.Message, false)
-		case causeOf(first).Kind == report.StoppedServing: // the broker has recovered, and its clients are not at fault
+		case first.Cause.Kind == report.StoppedServing: // the broker has recovered, and its clients are not at fault
 		case first.Request == "":
 			q.add(q.connectionFinding(list), nil)
 		case q.hasCause(first):
@@ -253,7 +253,7 @@ func (q *inquiry) connectionFinding(list []*report.Errors) draft {
 		f.Failure.Step, f.Advice = why.step, why.advice
 	}
 	q.blameCertificate(&f, list)
-	if causeOf(e).Kind == report.NotKafka { // a health check or a scanner
+	if e.Cause.Kind == report.NotKafka { // a health check or a scanner
 		f.Severity, f.Advice = Note, "Point HTTP health checks at /readyz on the admin API."
 	}
 	return f
@@ -262,7 +262,7 @@ func (q *inquiry) connectionFinding(list []*report.Errors) draft {
 // blameCertificate makes a node the culprit if clients reject its certificate, and complete handshakes with other brokers.
 func (q *inquiry) blameCertificate(f *draft, list []*report.Errors) {
 	e := list[0]
-	kind := causeOf(e).Kind
+	kind := e.Cause.Kind
 	rejected := kind == report.NodeCertificateRejected || kind == report.UnencryptedAlert
 	if !rejected || slices.ContainsFunc(list, func(o *report.Errors) bool { return o.Node != e.Node }) {
 		return

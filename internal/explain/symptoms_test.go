@@ -138,7 +138,6 @@ func TestHealthyOnlyIfObserved(t *testing.T) {
 	}{
 		"observed":          {func(*Evidence) {}, "All is well: 3 partitions are in sync."},
 		"no report":         {func(e *Evidence) { delete(e.Nodes, 2) }, "Health is unknown: no problem was found, but broker 2 did not"},
-		"an older release":  {func(e *Evidence) { e.Nodes[3].Observations = report.Observations{} }, "Health is unknown"},
 		"a hung inspection": {func(e *Evidence) { e.Nodes[1].Incomplete = true }, "Health is unknown"},
 		"an election":       {func(e *Evidence) { e.Quorum = Quorum{Leader: model.NoBroker, Since: start} }, "Health is unknown while"},
 		"Apache Kafka":      {func(e *Evidence) { e.Foreign, e.Nodes = true, nil }, "No problem is visible in the metadata"},
@@ -406,7 +405,7 @@ func TestConfigurationAndIdentity(t *testing.T) {
 			"=3"},
 		{"the same with a consumer", func(e *Evidence) {
 			offsets(e)
-			e.fails(1, "FindCoordinator", "COORDINATOR_NOT_AVAILABLE", "g", 2).Message = offsetsTopic + " does not exist yet"
+			e.fails(1, "FindCoordinator", "COORDINATOR_NOT_AVAILABLE", "g", 2).Cause = report.Cause{Kind: report.NoCoordinator, Topic: offsetsTopic}
 		}, "COORDINATOR_UNAVAILABLE setting offsets.topic.replication.factor critical", "consumer groups do not work"},
 	})
 }

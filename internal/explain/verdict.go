@@ -49,7 +49,7 @@ func (q *inquiry) verdict(findings []Finding) (sentence string, healthy bool) {
 // unobserved lists the active brokers in scope whose report is missing or incomplete.
 func (q *inquiry) unobserved() (out []model.BrokerID) {
 	for _, id := range q.activeBrokers() {
-		if n := q.Nodes[id]; (n == nil || n.Started.IsZero() || n.Incomplete) && q.nodeInScope(id) {
+		if n := q.Nodes[id]; (n == nil || n.Incomplete) && q.nodeInScope(id) {
 			out = append(out, id)
 		}
 	}

@@ -210,12 +210,8 @@ func (q *inquiry) explainWaiting(f *draft) {
 	isSlow := measured || q.isLocated(f)
 	own, leaders := q.ends(f)
 	settings := q.settingsOnPath(f)
-	change, changed, wasChanged := q.changeOnPath(f)
 	load := q.table.Conclude(brokers, f.Cause.Resource == OnDisk)
 	switch {
-	case wasChanged && (!q.isLocated(f) || change.isOfNode(f.Culprit.Nodes[0])):
-		f.waitsForNodes, f.Culprit, f.Cause.Kind, f.Never = brokers, named(OfSetting, changed), BySetting, true
-		q.adviseRevert(f, change)
 	case len(settings) > 0 && !isSlow && f.Code != CodeRequestsSlow: // for which the resource is only a guess
 		f.waitsForNodes, f.Culprit, f.Cause.Kind, f.Never = brokers, named(OfSetting, settings[0].name), BySetting, true
 		f.Advice, f.Command = "Restore the defaults of these settings. For one in a broker's configuration file, that needs a restart.", ""
@@ -280,9 +276,6 @@ func (q *inquiry) addRuledOut(f *draft, load breakdown.Conclusion) {
 		if len(q.resources.Slow(breakdown.Resource(resource), f.waitedFor()...)) == 0 && resource != f.Cause.Resource {
 			ruledOut = append(ruledOut, "a slow "+string(resource))
 		}
-	}
-	if len(q.suspectsOf(f)) == 0 {
-		ruledOut = append(ruledOut, "a recent change")
 	}
 	f.Evidence["ruledOut"] = wordList(ruledOut)
 }

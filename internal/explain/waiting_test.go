@@ -175,18 +175,8 @@ func TestCauseOfWaiting(t *testing.T) {
 				n.Disks[0].WriteMs = 300
 			}
 		}, "WRITES_WAIT cluster unknown: capacity disk", none},
-		{"a flush setting was changed", func(e *Evidence) {
-			e.allWait("flush")
-			e.Changes = []Change{{At: e.At.Add(-22 * time.Second), Of: "topic t", Setting: "flush.messages", New: "1"}}
-		}, "WRITES_WAIT setting flush.messages: setting disk", none},
-		{"an opt-out of flushing was ended", func(e *Evidence) {
-			e.allWait("flush")
-			e.Changes = []Change{{At: e.At.Add(-22 * time.Second), Of: "topic t", Setting: "flush.messages", Old: "1000", New: "1"}}
-		}, "WRITES_WAIT setting flush.messages: setting disk", "config set --bootstrap-server h1:9092 --topic=t flush.messages=1000"},
-		{"reverting retention would delete records", func(e *Evidence) {
-			e.allWait("append")
-			e.Changes = []Change{{At: e.At.Add(-22 * time.Second), Of: "topic t", Setting: "retention.ms", Old: "1", New: "99"}}
-		}, "WRITES_WAIT cluster unknown: capacity disk", none},
+		{"a topic's setting on the path", func(e *Evidence) { e.allWait("append"); e.set("t", "segment.ms", "1") },
+			"WRITES_WAIT setting segment.ms: setting disk", none},
 		{"the history begins after the delays", func(e *Evidence) {
 			e.allWait("append")
 			e.Onset = e.At.Add(-time.Hour)
@@ -214,10 +204,6 @@ func TestCauseOfWaiting(t *testing.T) {
 			e.waits(1, 3, "return")
 			e.Nodes[3].Pauses = report.Pauses{Share: 0.3, Count: 1, LongestMs: 3000}
 		}, "BROKER_DEGRADED broker 3: capacity process", none},
-		{"a change on another path", func(e *Evidence) {
-			e.waits(1, 3, "return")
-			e.Changes = []Change{{At: e.At.Add(-9 * time.Second), Of: OfAllBrokers, Setting: "log.cleaner.threads", New: "2"}}
-		}, "WRITES_WAIT network 1-3: capacity link", none},
 		{"a default that is set", func(e *Evidence) { e.allWait("append"); e.set("t", "segment.ms", "604800000") },
 			"WRITES_WAIT cluster unknown: capacity disk", none},
 		{"nothing explains it", func(e *Evidence) { e.allWait("fetch") }, "WRITES_WAIT cluster unknown: unknown timer", none},

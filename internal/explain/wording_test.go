@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"go/ast"
@@ -103,9 +102,6 @@ func textReads(t *testing.T, name, source string) (out []string) {
 // Invariant 6, for the findings' own text.
 func TestRulesReadNoText(t *testing.T) {
 	for name, source := range sources(t) {
-		if name == "legacy.go" {
-			continue
-		}
 		for _, read := range textReads(t, name, source) {
 			t.Errorf("%s: a rule must not read text; add a typed field to the draft or the report", read)
 		}
@@ -118,14 +114,14 @@ func TestRulesReadNoText(t *testing.T) {
 	}
 }
 
-// checkRewordedReports checks invariant 6 for the nodes' messages. The tests' reports have only text, like those of 0.4.
-// With typed causes and different text, they must give the same diagnosis and remedies.
+// checkRewordedReports checks invariant 6 for the nodes' messages. With different text, the reports must
+// give the same diagnosis and remedies.
 func checkRewordedReports(t *testing.T, e *Evidence, s Scope, want Answer) {
 	t.Helper()
 	changed := *e
 	changed.Nodes = map[model.BrokerID]*report.Node{}
 	for id, n := range e.Nodes {
-		changed.Nodes[id] = reworded(*n, e.Others)
+		changed.Nodes[id] = reworded(*n)
 	}
 	if got, want := diagnosisOf(Explain(&changed, s)), diagnosisOf(want); got != want {
 		t.Errorf("rewording the reports changes the diagnosis from\n%s\nto\n%s", want, got)
@@ -136,7 +132,7 @@ func diagnosisOf(a Answer) string {
 	out := fmt.Sprintln(a.Healthy)
 	for _, f := range a.Findings {
 		out += fmt.Sprintln(f.Code, f.Severity, f.Culprit, f.Risk, f.AffectsClients, f.Never, f.Advice, f.Command,
-			f.Evidence["step"], f.Evidence["errno"], f.Evidence["suspect"], slices.Sorted(maps.Keys(f.Evidence)))
+			f.Evidence["step"], f.Evidence["errno"], slices.Sorted(maps.Keys(f.Evidence)))
 	}
 	return out
 }
@@ -149,57 +145,40 @@ func edited[T any](list []T, edit func(*T)) []T {
 	return list
 }
 
-// reword replaces a message with one that would mislead the adapter for older nodes.
-func reword(text *string, field *report.Cause, cause report.Cause) {
+// reword replaces a message with one that would mislead a rule that reads it.
+func reword(text *string) {
 	if *text != "" {
-		cause.Kind = cmp.Or(cause.Kind, report.OtherCause)
-		*text, *field = "security.protocol isn't valid before a timeout: read-only file system", cause
+		*text = "security.protocol isn't valid before a timeout: read-only file system"
 	}
 }
 
-func reworded(n report.Node, changes []Change) *report.Node {
-	reword(&n.Short, &n.ShortCause, fileCause(n.ShortCause, n.Short))
-	n.Dirs = edited(n.Dirs, func(d *report.Dir) { reword(&d.Reason, &d.Cause, fileCause(d.Cause, d.Reason)) })
-	n.Exits = edited(n.Exits, func(x *report.Exit) { reword(&x.Reason, &x.Cause, fileCause(x.Cause, x.Reason)) })
-	n.FailedReplicas = edited(n.FailedReplicas, func(r *report.FailedReplica) {
-		reword(&r.Reason, &r.Cause, fileCause(r.Cause, r.Reason))
-	})
-	n.Links = edited(n.Links, func(l *report.Link) { reword(&l.Error, &l.Cause, handshakeCause(l.Cause, l.Error)) })
-	n.Events = edited(n.Events, func(e *report.NodeEvent) { reword(&e.Detail, &e.Cause, retentionCause(*e)) })
-	n.Behind = edited(n.Behind, func(b *report.Behind) {
-		b.Followers = edited(b.Followers, func(f *report.Follower) { reword(&f.Why, &f.Cause, followerCause(f)) })
-	})
+func reworded(n report.Node) *report.Node {
+	reword(&n.Short)
+	n.Dirs = edited(n.Dirs, func(d *report.Dir) { reword(&d.Reason) })
+	n.Exits = edited(n.Exits, func(x *report.Exit) { reword(&x.Reason) })
+	n.FailedReplicas = edited(n.FailedReplicas, func(r *report.FailedReplica) { reword(&r.Reason) })
+	n.Links = edited(n.Links, func(l *report.Link) { reword(&l.Error) })
+	n.Events = edited(n.Events, func(e *report.NodeEvent) { reword(&e.Detail) })
 	n.Errors = edited(n.Errors, func(e *report.Errors) {
-		if e.Request == "BrokerRegistration" {
-			return // the advice quotes the message
+		if e.Request != "BrokerRegistration" { // the advice quotes the message
+			reword(&e.Message)
 		}
-		cause := causeOf(e)
-		for _, c := range changes {
-			if isOfUser(e, c.User) {
-				cause.User = c.User
-			}
-		}
-		reword(&e.Message, &e.Cause, cause)
 	})
 	return &n
 }
 
-// The CLI joins its dials with an answer that it has decoded, and that an older node may have sent.
+// The CLI joins its dials with an answer that it has decoded.
 func TestDialsJoinDecodedAnswers(t *testing.T) {
-	for name, finding := range map[string]string{
-		"0.4":     `"culprit":{"kind":"broker","id":"2"},"evidence":{"listener":"A","partitions":3}`,
-		"current": `"culprit":{"kind":"broker","id":"reworded"},"about":{"nodes":[2],"listener":"A","partitions":3}`,
-	} {
-		var a Answer
-		text := `{"findings":[{"code":"CLOCK","severity":"warning"},{"code":"NETWORK","severity":"warning",` + finding + `}]}`
-		if err := json.Unmarshal([]byte(text), &a); err != nil {
-			t.Fatal(err)
-		}
-		failed := DialFailure{Step: StepConnect}
-		a.AddDials([]Dial{{Address{Broker: 2, Listener: "A"}, failed}, {Address{Broker: 2, Listener: "B"}, failed}},
-			DialOrigin{AsClient: true})
-		if len(a.Findings) != 3 || a.Findings[0].About.Listener != "B" || a.Findings[1].Evidence["fromThisHost"] == nil {
-			t.Errorf("%s: %+v", name, a.Findings)
-		}
+	var a Answer
+	const text = `{"findings":[{"code":"CLOCK","severity":"warning"},{"code":"NETWORK","severity":"warning",
+		"culprit":{"kind":"broker","id":"reworded"},"about":{"nodes":[2],"listener":"A","partitions":3}}]}`
+	if err := json.Unmarshal([]byte(text), &a); err != nil {
+		t.Fatal(err)
+	}
+	failed := DialFailure{Step: StepConnect}
+	a.AddDials([]Dial{{Address{Broker: 2, Listener: "A"}, failed}, {Address{Broker: 2, Listener: "B"}, failed}},
+		DialOrigin{AsClient: true})
+	if len(a.Findings) != 3 || a.Findings[0].About.Listener != "B" || a.Findings[1].Evidence["fromThisHost"] == nil {
+		t.Errorf("%+v", a.Findings)
 	}
 }

@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +22,7 @@ func TestRejectedTimestampsNameTheWrongClock(t *testing.T) {
 				delete(e.Nodes, 3)
 			}
 			ms := start.Add(1000*time.Hour + producer).UnixMilli()
-			e.fails(node, "Produce", "INVALID_TIMESTAMP", "t", 10).Message = fmt.Sprintf("timestamp %d is outside [0, 1]", ms)
+			e.fails(node, "Produce", "INVALID_TIMESTAMP", "t", 10).Cause = report.Cause{Kind: report.BadTimestamp, TimestampMs: ms}
 		}
 	}
 	const slow, client = -2 * time.Hour, "CLIENT_REJECTED client app at 10.0.0.9 warning"

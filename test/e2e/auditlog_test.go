@@ -160,7 +160,7 @@ func TestAuditLog(t *testing.T) {
 		c.setOnController(t, kmsg.ConfigResourceTypeTopic, "orders", "flush.messages", "1000")
 		wait.Until(t, healed, "the copy", func() bool { return strings.Contains(auditFiles(c.Node(3)), "flush.messages") })
 	})
-	t.Run("suspects", c.wantPrincipalsOfSuspects)
+	t.Run("principals of changes", c.wantPrincipalsOfChanges)
 	t.Run("authorizer log", func(t *testing.T) {
 		c.setOnController(t, kmsg.ConfigResourceTypeBrokerLogger, "1", "kafka.authorizer.logger", "DEBUG")
 		_, _ = ops.DeleteTopic(t.Context(), "absent")
@@ -215,7 +215,7 @@ func TestAuditLog(t *testing.T) {
 	})
 }
 
-func (c auditedCluster) wantPrincipalsOfSuspects(t *testing.T) {
+func (c auditedCluster) wantPrincipalsOfChanges(t *testing.T) {
 	c.change(t, "", "acls add --principal User:alice --operation WRITE --topic orders --deny")
 	c.setOnController(t, kmsg.ConfigResourceTypeTopic, "orders", "max.message.bytes", "70")
 	var clients []*kgo.Client
@@ -231,9 +231,10 @@ func (c auditedCluster) wantPrincipalsOfSuspects(t *testing.T) {
 		}
 		// ops has deleted a topic and created the ACL. The config was set on the controller's open listener.
 		_, out, err := c.Node(2).Get("/v1/explain")
-		for principal, n := range map[string]int{"ops": 2, "ANONYMOUS": 1} {
-			if len(regexp.MustCompile(`"changedBy": ?"User:`+principal+` from 127.0.0.1"`).FindAllString(out, -1)) != n {
-				return fmt.Errorf("want %d suspects of %s (%v):\n%.6000s", n, principal, err, out)
+		for pattern, n := range map[string]int{`"changedBy": ?"User:ops from 127.0.0.1"`: 2,
+			`max.message.bytes of topic orders was changed \w+ ago by User:ANONYMOUS from 127.0.0.1`: 1} {
+			if len(regexp.MustCompile(pattern).FindAllString(out, -1)) != n {
+				return fmt.Errorf("want %d matches of %s (%v):\n%.6000s", n, pattern, err, out)
 			}
 		}
 		return nil

@@ -256,12 +256,11 @@ func diagnoseKilled(d *diagnosed) {
 	three := d.c.Node(3)
 	three.Kill()
 	q := question{"Why are writes rejected?",
-		"a connection attempt to the broker; the ISRs; the latest related config change"}
+		"a connection attempt to the broker; the ISRs"}
 	wait.For(d.t, healed, func() error { // once the ISRs have shrunk
 		list, err := d.findings(d.c.Node(1))
-		if err == nil && (len(list) == 0 || !strings.HasPrefix(fmt.Sprint(list[0].Evidence["changed"]),
-			"min.insync.replicas of topic led-by-1 from the default to 3")) {
-			err = fmt.Errorf("the change of the minimum doesn't stand beside it: %+v", list)
+		if err == nil && (len(list) == 0 || !strings.Contains(list[0].Sentence, "under min ISR")) {
+			err = fmt.Errorf("the first finding lacks the rejected writes: %+v", list)
 		}
 		return err
 	})

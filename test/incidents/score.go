@@ -37,13 +37,10 @@ func (f finding) names(parties []party) bool {
 	return slices.ContainsFunc(parties, func(p party) bool { return f.Culprit.matches(p) || f.class().Contributor.matches(p) })
 }
 
-// suspects reports whether the evidence has the staged setting or move.
+// suspects reports whether the evidence has the staged setting.
 func (f finding) suspects(in injection) bool {
 	if in.resource == throttle && f.isThrottledMove() {
 		return true
-	}
-	if slices.Equal(in.culprits, theMove) {
-		return strings.Contains(fmt.Sprint(f.Evidence["suspect"]), "reassignment")
 	}
 	return in.kind == setting && slices.ContainsFunc(in.culprits, func(p party) bool { return hasWord(fmt.Sprint(f.Evidence), p.ID) })
 }

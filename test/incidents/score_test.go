@@ -79,7 +79,6 @@ func TestGradeRanking(t *testing.T) {
 		{"skewed-leaders:1", "OVERLOAD topic clicks", partly},
 		{"heavy-producer:all", "OVERLOAD client backfill", right},
 		{"heavy-producer:all", "OVERLOAD client checkout", wrong},
-		{"unthrottled-move:1", `NETWORK broker 1 "evidence":{"suspect":"reassignment-started"}`, partly},
 		{"fetch-wait:all", `WRITES_WAIT broker 2 "evidence":{"phase":"append"}`, wrong},
 		{"fetch-wait:all", "WRITES_WAIT broker 2", wrong},
 		{"fetch-wait:2", "WRITES_WAIT broker 2", partly},

@@ -13,7 +13,7 @@ import (
 
 var fetchWait = []string{"replica.fetch.min.bytes=1048576", "replica.fetch.wait.max.ms=2000"}
 
-// fetchWaitFromTheStart leaves the cluster without a healthy baseline, and without a change to suspect.
+// fetchWaitFromTheStart leaves the cluster without a healthy baseline.
 func fetchWaitFromTheStart(w *world, in injection) {
 	for _, id := range in.nodes() {
 		w.settings[id] = append(w.settings[id], fetchWait...)

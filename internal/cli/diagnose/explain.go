@@ -201,7 +201,7 @@ func printAnswer(w io.Writer, a explain.Answer, now time.Time) error {
 	for _, u := range a.Unknown {
 		printLine(&b, "\nUnknown: ", u)
 	}
-	printLine(&b, "\nOther recent changes: ", strings.Join(a.OtherChanges, "; "))
+	printLine(&b, "\nRecent changes: ", strings.Join(a.OtherChanges, "; "))
 	_, err := io.WriteString(legible.NewWriter(w), b.String())
 	return err
 }

@@ -69,7 +69,7 @@ func printSummary(env command.Env, a explain.Answer, width int, now time.Time) e
 		omitted += andCount(len(notes), "note")
 	}
 	if len(a.OtherChanges) > 0 {
-		omitted += ", other recent changes"
+		omitted += ", recent changes"
 	}
 	lines = append(lines, wrap("", "Add --details to show: "+omitted+".", width, 3)...)
 	_, err := fmt.Fprintln(env.Out, strings.Join(lines, "\n"))

@@ -96,7 +96,7 @@ type Input struct {
 
 const clientsMax = 10
 
-// Of returns nil if no broker reports its activity, as with Apache Kafka and releases up to 0.6.
+// Of returns nil if no broker reports its activity, as with Apache Kafka.
 func Of(in Input) *Table {
 	activities := collect(in.Nodes)
 	if len(activities) == 0 {

@@ -128,7 +128,7 @@ func (t *Table) Conclude(brokers []model.BrokerID, disk bool) (best Conclusion) 
 }
 
 func (t *Table) compare(b Broker, part func(*report.Throughput) load) Conclusion {
-	if b.Now == nil && b.node != nil && b.node.Load != nil { // it has traffic, but runs 0.6 or has just started
+	if b.Now == nil && b.node != nil && b.node.Load != nil { // it has traffic, but has just started
 		return Conclusion{Change: Unclear, Broker: b.ID}
 	} else if b.Now == nil {
 		return Conclusion{}

@@ -53,7 +53,7 @@ type path struct {
 	troubled                               bool // some probe is slow or fails, or segments are retransmitted
 }
 
-// addRoundTrip takes the fastest probe of either end, because one may run 0.6, or have started during the delays.
+// addRoundTrip takes the fastest probe of either end, because one may have started during the delays.
 func (p *path) addRoundTrip(l report.Link) {
 	const distanceMaxMs = 250 // without a fastest probe, a shorter round trip can be distance
 	p.rttMs, p.delayMs = max(p.rttMs, l.RTTMs), 0
@@ -78,7 +78,7 @@ const (
 	minorFactor = 4
 )
 
-// Measure needs no Activity, so it also covers nodes that run 0.6.
+// Measure needs no Activity, so it also covers dedicated controllers and brokers that have just started.
 func Measure(nodes map[model.BrokerID]*report.Node) Resources {
 	r := make(Resources, 0, len(nodes))
 	for id, n := range nodes {

@@ -28,9 +28,6 @@ func (c Condition) HeldByLeaderQuota() bool {
 	return slices.Contains(c.Causes, CauseThrottled) && c.facts.Withheld
 }
 
-// OfLeaderQuota must not change: nodes of 0.4 and earlier match it.
-const OfLeaderQuota = "the leader's quota is used up"
-
 func (c Condition) numbers(cause Cause) string { // flat switch
 	f, r := c.facts, c.facts.Rounds
 	switch cause {
@@ -46,7 +43,7 @@ func (c Condition) numbers(cause Cause) string { // flat switch
 		return f.Trouble.Text
 	case CauseThrottled:
 		if f.Withheld {
-			return OfLeaderQuota
+			return "the leader's quota is used up"
 		}
 		if f.Paced && !f.OwnThrottle {
 			return "slowed by the adaptive reassignment throttle to protect produce latency"

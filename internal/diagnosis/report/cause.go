@@ -1,7 +1,7 @@
 package report
 
 // Cause classifies an error whose text is reported next to it, so that no diagnosis depends on that text. It is zero if the
-// error was not classified, as in the reports of 0.4 and earlier.
+// error was not classified.
 type Cause struct {
 	Kind        CauseKind `json:"kind"`
 	Errno       string    `json:"errno,omitempty"`       // such as EIO or ETIMEDOUT

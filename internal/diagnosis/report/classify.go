@@ -3,6 +3,10 @@ package report
 import (
 	"errors"
 	"io/fs"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -61,4 +65,22 @@ func FileCause(err error) Cause {
 		cause.Operation = path.Op
 	}
 	return cause
+}
+
+var fileOperation = regexp.MustCompile(
+	`\b(open|p?read|p?write|fallocate|unlink|f?sync|fdatasync|mkdir|rename|remove|truncate|stat)(?:at)? /`)
+
+// QuotedFileCause is FileCause for an error that is known only by its text. It matches the operating system's words.
+func QuotedFileCause(text string) Cause {
+	for _, errno := range slices.Sorted(maps.Keys(fileErrnos)) {
+		if !strings.Contains(text, errno.Error()) {
+			continue
+		}
+		cause := FileCause(errno)
+		if m := fileOperation.FindStringSubmatch(text); m != nil {
+			cause.Operation = m[1]
+		}
+		return cause
+	}
+	return Cause{}
 }

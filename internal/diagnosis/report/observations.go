@@ -8,7 +8,7 @@ import (
 )
 
 // Observations is the part of a Node's report that describes what clients and peers experience.
-// Releases that do not send it have a zero Started. Ages are used instead of timestamps where a
+// Ages are used instead of timestamps where a
 // rule needs them, because clocks may differ.
 type Observations struct {
 	Started time.Time `json:"started,omitzero"`

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/explain"
 )
 
-// addAuditedChanges makes the audit log the source of the suspects' principals, and of the suspects from before this
+// addAuditedChanges makes the audit log the source of the changes' principals, and of the changes from before this
 // node's startup. The changes that the node saw in the metadata add old values, and cover nodes without an audit log.
 func (c *Collector) addAuditedChanges(e *explain.Evidence) {
 	if c.o.Audit != nil {
@@ -90,7 +90,7 @@ var topicChangeKinds = map[string]report.ChangeKind{
 	"CreatePartitions": report.PartitionsAdded, "AlterPartitionReassignments": report.ReassignmentStarted,
 }
 
-// changesOf returns the possible suspects in a record.
+// changesOf returns the changes in a record.
 func changesOf(r *audit.Record) (out []explain.Change) {
 	c := explain.Change{At: r.At, By: r.Principal + " from " + r.Address, ValuesUnknown: true}
 	switch op := r.Operation; {

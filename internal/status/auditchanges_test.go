@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/explain"
 )
 
-func TestSuspectsComeFromTheAuditLog(t *testing.T) {
+func TestChangesComeFromTheAuditLog(t *testing.T) {
 	started := time.Unix(1_700_000_000, 0)
 	at := func(seconds int) time.Time { return started.Add(time.Duration(seconds) * time.Second) }
 	set := func(seconds int, principal, topic string) audit.Record {

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -13,26 +14,24 @@ import (
 	"tidemark/internal/placement"
 )
 
-func TestAChangeIsSuspectedOnlyOnItsPath(t *testing.T) {
-	missing := func(e *Evidence) { e.fails(1, "Metadata", "UNKNOWN_TOPIC_OR_PARTITION", "gone", 10) }
-	tls := func(e *Evidence) { e.closes(1, "TLS handshake failed: EOF") }
-	slow := func(e *Evidence) { e.waits(1, 3, "append") }
-	const password, suspected, listed, omitted = "listener.name.client.ssl.key.password", "true 0", "false 1", "false 0"
-	for _, c := range []struct {
-		fault         func(*Evidence)
-		setting, want string
-	}{
-		{missing, password, listed}, {missing, autoCreate, suspected}, {tls, password, suspected}, {tls, "log.retention.ms", listed},
-		{slow, password, listed}, {slow, "num.replica.fetchers", suspected}, {slow, "plugin.option", listed},
-		{slow, placement.ReplicationFactorKey(model.TopicID{1}), omitted}, {missing, metadata.StoreIDConfig, omitted},
-	} {
-		e := observedCluster()
-		c.fault(e)
-		e.Changes = slices.Repeat([]Change{{At: e.At.Add(-time.Minute), Of: OfAllBrokers, Setting: c.setting, By: "User:alice"}}, 2)
-		a := Explain(e, Scope{})
-		if got := fmt.Sprint(strings.Contains(fmt.Sprint(a), "alice"), len(a.OtherChanges)); got != c.want {
-			t.Errorf("%s: %s %q", c.setting, a.Sentence, a.OtherChanges)
-		}
+func TestRecentChangesAreListedAndNotBlamed(t *testing.T) {
+	e := observedCluster()
+	e.waits(1, 3, "append")
+	want := Explain(e, Scope{}).Findings
+	change := func(ago time.Duration, setting string) Change {
+		return Change{At: e.At.Add(-ago), Of: OfAllBrokers, Setting: setting, New: "9", By: "User:alice"}
+	}
+	e.Changes = []Change{change(time.Hour, "log.roll.ms"), change(time.Minute, "log.segment.bytes"),
+		change(20*time.Second, "log.segment.bytes"), change(time.Second, metadata.StoreIDConfig),
+		change(time.Second, placement.ReplicationFactorKey(model.TopicID{1}))}
+	e.Others = []Change{{At: e.At.Add(-9 * time.Second), Kind: report.ReassignmentStarted, Of: "topic t"}}
+	a := Explain(e, Scope{})
+	if !reflect.DeepEqual(a.Findings, want) {
+		t.Errorf("the changes alter the findings: %s", lines(a.Findings))
+	}
+	if !slices.Equal(a.OtherChanges, []string{"a reassignment of topic t started 9s ago",
+		"log.segment.bytes of all brokers was changed 20s ago by User:alice"}) {
+		t.Errorf("%q", a.OtherChanges)
 	}
 }
 
@@ -64,7 +63,7 @@ func TestRestartOfADedicatedControllerNamesItsRole(t *testing.T) {
 		e.Nodes[id].Changes = []report.OwnChange{{Kind: report.Reconfigured, Names: []string{"listeners"}, Ago: 30}}
 	}
 	a := Explain(e, Scope{})
-	if !strings.Contains(a.Sentence, "controller 12 restarted") || !strings.HasPrefix(fmt.Sprint(a.OtherChanges), "[broker 2 restarted") {
+	if got := fmt.Sprint(a.OtherChanges); !strings.Contains(got, "controller 12 restarted") || !strings.Contains(got, "broker 2 restarted") {
 		t.Errorf("%s %q", a.Sentence, a.OtherChanges)
 	}
 }
