@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/wire"
 )
 
 // refusing is an Authenticator that rejects every client.
@@ -140,6 +141,23 @@ func (welcoming) Respond([]byte, time.Time) Step {
 }
 
 // A server that stops doesn't wait for the delay.
+func TestDelayedAuthenticationIsNoUnansweredRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(Config{Settings: Settings{FailedLoginDelay: time.Hour}, Login: func() Authenticator { return refusing{} },
+			Logger: slog.New(slog.DiscardHandler)}, handlerFunc{handle: echo})
+		client, srv := net.Pipe()
+		s.serveConn(srv, false)
+		_, _ = client.Write(frame(1, nil))
+		synctest.Wait()
+		if got := s.Unanswered([]int16{wire.KeyProduce}, 0); got != nil {
+			t.Errorf("%+v", got)
+		}
+		if err := s.Shutdown(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestDelayEndsWithTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(Config{Settings: Settings{FailedLoginDelay: time.Hour}, Login: func() Authenticator { return refusing{} },

@@ -46,5 +46,8 @@ func (c *Conn) firstInLine(now time.Duration) (key int16, waited time.Duration) 
 		return -1, 0
 	}
 	r := o.mu.pending[o.mu.head]
+	if r.unmetered { // a step of the SASL exchange has no header, and key 0 would be Produce
+		return -1, 0
+	}
 	return r.Header.Key, now - r.at - r.startedAt // without the time for which a quota paused the connection
 }
