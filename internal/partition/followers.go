@@ -48,7 +48,7 @@ func (p *Partition) followerSessions() followerSessions {
 				w.links = map[model.BrokerID]replica.Link{}
 			}
 			w.links[s.Replica] = replica.Link{Known: known, Open: open, Retransmits: retransmits, Path: s.Path(now),
-				Delivering: silent && s.Delivering()}
+				Delivering: silent && s.Delivering(), Idle: silent && open && !s.HoldsRequest()}
 		}
 	}
 	return w

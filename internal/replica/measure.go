@@ -16,6 +16,7 @@ type Link struct {
 	// acknowledged; 0 for a host that answers.
 	Retransmits int
 	Delivering  bool // a response is still on its way to the follower
+	Idle        bool // it is open, and the leader holds no fetch request of the follower
 	Path        pipeline.Path
 }
 

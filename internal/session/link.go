@@ -38,6 +38,13 @@ func (s *Session) Link(closely bool) (open bool, retransmits int, known bool) {
 	return true, retransmits, true
 }
 
+// HoldsRequest reports whether a request is parked. Safe for concurrent use.
+func (s *Session) HoldsRequest() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.parked != nil
+}
+
 // Delivering reports whether a response is still crossing the connection of the last request. Safe for concurrent use.
 func (s *Session) Delivering() bool {
 	l := s.link.Load()

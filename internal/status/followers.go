@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"tidemark/internal/diagnosis/replicastate"
+	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
 	"tidemark/internal/model"
 	"tidemark/internal/peer"
@@ -30,17 +31,23 @@ func followerRow(c peer.FollowerCondition) Follower {
 	return f
 }
 
-// Blame adds to the followers whose brokers are fenced what is wrong with these, as far as
-// fault knows it.
+// Blame adds the fault of their brokers to the fenced followers. It also marks a silent follower whose process is gone as
+// offline, because no broker is fenced without a controller.
 func (p *Partition) Blame(fault func(model.BrokerID) string) {
 	fenced := func(f Follower) bool { return f.Reason == string(replicastate.CauseControllerFenced) }
-	if !slices.ContainsFunc(p.Followers, fenced) {
+	dead := func(f Follower) bool {
+		return f.Reason == string(replicastate.CauseFetchStopped) && fault(f.Broker) == report.Gone.Fault()
+	}
+	if !slices.ContainsFunc(p.Followers, fenced) && !slices.ContainsFunc(p.Followers, dead) {
 		return
 	}
 	p.Followers = slices.Clone(p.Followers) // others read them, too
 	for i := range p.Followers {
-		if f := &p.Followers[i]; fenced(*f) {
+		switch f := &p.Followers[i]; {
+		case fenced(*f):
 			f.Fault = fault(f.Broker)
+		case dead(*f):
+			f.State, f.Reasons, f.Fault = string(replicastate.Offline), []string{f.Reason}, report.Gone.Fault()
 		}
 	}
 }

@@ -192,7 +192,10 @@ func (c *Collector) scanLeaders(b *BrokerParts, out *report.Node) map[string]top
 		if len(m.Acked) > 0 || m.Waiting > 0 {
 			acks[m.TP.Topic] = acks[m.TP.Topic].with(m.Acked, m.Waiting)
 		}
-		well := func(f partition.FollowerMeasures) bool { return f.InISR && f.Health == replicastate.InSync }
+		// Health lacks the state of the connection, which shows a stall sooner.
+		well := func(f partition.FollowerMeasures) bool {
+			return f.InISR && f.Health == replicastate.InSync && f.Behind < 2*time.Second
+		}
 		if !slices.ContainsFunc(m.Followers, func(f partition.FollowerMeasures) bool { return !well(f) }) {
 			continue
 		}

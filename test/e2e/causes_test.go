@@ -293,7 +293,7 @@ func allAtOnce(k *causes) {
 	writers.Go(func() { k.backlog("orders", 400) })
 	k.says("orders", slowDisk, "lagging catching-up", "SLOW_DISK_FOLLOWER")
 	k.says("orders", farAway, "lagging catching-up", "NETWORK")
-	k.says("orders", smallAsk, "lagging catching-up", "OVERSIZED_BATCH", "NETWORK") // both fit
+	k.says("orders", smallAsk, "lagging catching-up", "NETWORK", "OVERSIZED_BATCH") // what is measured comes first
 	// Only now, or the follower could catch up during the checks above.
 	writers.Go(func() { k.write("crowd", 15_000, 1000, 16<<10) })
 	k.says("crowd", crowded, "lagging catching-up", "OVERWHELMED")

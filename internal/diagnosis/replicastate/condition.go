@@ -31,6 +31,9 @@ const (
 // FlapWindow is how long a departure from the ISR counts towards flapping.
 const FlapWindow = 10 * time.Minute
 
+// stallAfter exceeds the backoff of a follower, and precedes the time from which a waiting write is a symptom.
+const stallAfter = 2500 * time.Millisecond
+
 // Condition is a follower's health with the numbers that it was judged by.
 type Condition struct {
 	Health Health
@@ -147,6 +150,9 @@ func (c Condition) present() (Health, []Cause) {
 	// Silence of a third of the lag time is worth a word before it costs the ISR. While a large
 	// answer is on a slow way there is none.
 	silent := max(f.LagTimeMax/3, 2*f.Rounds.Whole)
+	if f.InISR && f.Link.Idle && f.Since(f.BehindSince) > stallAfter { // writes wait for it, and it has not requested them
+		silent = min(silent, max(stallAfter, 2*f.Rounds.Whole))
+	}
 	if causes := said(f); causes != nil && !(f.InISR && c.Lag == 0) {
 		return Lagging, causes
 	}
@@ -243,7 +249,7 @@ func behind(f *replica.FollowerFacts, particular []Cause) []Cause {
 // ISR or silent. How much of its quota is left only the follower knows.
 func (c Condition) throttled(silent time.Duration) bool {
 	f := c.facts
-	if c.Lag == 0 {
+	if c.Lag == 0 || f.Link.Known && !f.Link.Open { // a throttled follower keeps its connection
 		return false
 	}
 	if f.Paced && !f.InMaximalISR && c.SinceFetch <= silent {

@@ -57,11 +57,10 @@ func slow(f *replica.FollowerFacts) []Cause {
 
 // particular names what the numbers show to be in a follower's way.
 func particular(f *replica.FollowerFacts) []Cause {
-	var out []Cause
+	out := slow(f) // a leader returns an oversized batch whole, so what is measured comes first
 	if f.BatchBytes > 0 {
 		out = append(out, CauseOversizedBatch)
 	}
-	out = withCauses(out, slow(f)...)
 	if f.LeftOut >= leftOutMin {
 		out = withCauses(out, CauseOverwhelmed)
 	}
