@@ -80,6 +80,23 @@ func TestConsumeExitEndsBehindTheLastRecord(t *testing.T) {
 	}
 }
 
+func TestCommandsReportWhyAGroupCannotForm(t *testing.T) {
+	n, err := newNode(t.TempDir(), "offsets.topic.replication.factor=3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = n.stop() }()
+	n.must(t, "a\n", "produce", "orders")
+	consume, describe := n.startClient(nil, "consume", "orders", "--group", "g"), n.startClient(nil, "groups", "describe", "g")
+	for _, r := range []*running{consume, describe} {
+		says(t, &r.errs, "offsets.topic.replication.factor exceeds the 1 registered broker")
+	}
+	consume.interrupt(t)
+	if code := describe.end(t); code != 1 {
+		t.Errorf("exit code %d: %s", code, describe.errs.String())
+	}
+}
+
 // consume reports that it is waiting for the initial rebalance delay.
 func TestConsumeReportsARebalance(t *testing.T) {
 	n, err := newNode(t.TempDir(), "group.initial.rebalance.delay.ms=7000")

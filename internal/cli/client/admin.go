@@ -49,7 +49,7 @@ func (f *Flags) With(ctx context.Context, env command.Env, do func(context.Conte
 	if _, err := Connect(ctx, env, cl); err != nil {
 		return err
 	}
-	return f.WithPrincipal(asDenied(do(ctx, cl)))
+	return f.WithPrincipal(asDenied(f.WithCause(ctx, do(ctx, cl))))
 }
 
 // asDenied adds the command that grants a missing permission to an error of package ops.

@@ -2,12 +2,17 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/explain"
+	"tidemark/internal/legible"
 )
 
 // diagnose returns what tidemark explain finds for a topic, or for the cluster if that is "". The answer is empty if the
@@ -28,6 +33,17 @@ func (f *Flags) Finding(ctx context.Context, topic string, match func(explain.Fi
 		return strings.TrimSuffix(findings[i].Sentence, ".")
 	}
 	return ""
+}
+
+// WithCause adds the cluster's most severe critical finding to an error that reports only a timeout or a missing coordinator.
+func (f *Flags) WithCause(ctx context.Context, err error) error {
+	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, kerr.CoordinatorNotAvailable) {
+		return err
+	}
+	if cause := f.criticalFinding(ctx, ""); cause != "" {
+		return fmt.Errorf("%w; likely cause: %s", err, legible.Line(cause))
+	}
+	return err
 }
 
 // MoveObstacle returns the finding that explains why the reassignments of a topic, or of any topic, do not complete, or "".

@@ -81,10 +81,10 @@ func (p *printer) groupReason(ctx context.Context) string {
 	}); why != "" {
 		return legible.Line(why)
 	}
-	ctx, cancel := context.WithTimeout(ctx, client.StallTimeout)
+	limited, cancel := context.WithTimeout(ctx, client.StallTimeout)
 	defer cancel()
-	g, err := ops.NewAdmin(p.cl).GroupOffsets(ctx, p.f.group)
-	return legible.Line(describeGroupWait(p.f.group, g, err, joined(p.cl)))
+	g, err := ops.NewAdmin(p.cl).GroupOffsets(limited, p.f.group)
+	return legible.Line(describeGroupWait(p.f.group, g, p.f.WithCause(ctx, err), joined(p.cl)))
 }
 
 func describeGroupWait(id string, g ops.GroupLag, err error, joined bool) string {
