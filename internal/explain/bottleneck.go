@@ -77,7 +77,7 @@ func (q *inquiry) followTable(findings []int) (rest []int, leads map[int]int) {
 			if len(b.brokers) == 1 {
 				f.Culprit = q.nodeCulprit(b.brokers[0])
 			}
-			f.amend(fmt.Sprintf("the %s of %s is slow", b.resource, nodeList("broker", b.brokers)))
+			f.amend(fmt.Sprintf("the likely cause is the slow %s of %s", b.resource, nodeList("broker", b.brokers)))
 			f.Advice, f.Command = bottleneckAdvice[b.resource], ""
 		}
 		if f.Cause.Resource != "" {

@@ -138,7 +138,7 @@ func TestUnknownCauseBlamesNothing(t *testing.T) {
 	e.roundTrips(0.3, 0.3, 0.3)
 	e.waits(1, 2, "return")
 	f := explained(t, e, Scope{}).Findings[0]
-	if !strings.HasPrefix(f.Sentence, "Writes with acks=all wait 400 ms; the cause is unknown") || f.Culprit.Kind != OfCluster {
+	if !strings.HasPrefix(f.Sentence, "Writes with acks=all wait 400 ms; the cause is unclear") || f.Culprit.Kind != OfCluster {
 		t.Errorf("%+v", f)
 	}
 }
@@ -306,32 +306,6 @@ func TestStormOfSmallWritesIsNamed(t *testing.T) {
 		got := Explain(e, Scope{}).Sentence
 		if !strings.Contains(got, c.want) || strings.Contains(got, "client app") != strings.Contains(c.want, "client app") {
 			t.Errorf("%s: %s", name, got)
-		}
-	}
-}
-
-func TestIncidentsCauseAccountsForWhatItCanCause(t *testing.T) {
-	on := func(r Resource) *Cause { return &Cause{Kind: LessCapacity, Resource: r} }
-	overload, disk := Finding{Code: CodeOverload, Cause: on(OnLink)}, Finding{Code: CodeFollowerDisk, Cause: on(OnDisk)}
-	for name, c := range map[string]struct {
-		cause, live Finding
-		follows     bool
-	}{
-		"a full link looks slow":   {overload, Finding{Code: CodeNetwork, Cause: on(OnLink)}, true},
-		"fetchers seem overloaded": {disk, Finding{Code: CodeFetchersBusy}, true},
-		"a follower falls behind":  {disk, Finding{Code: CodeFallsBehind, Cause: on(OnLink)}, true},
-		"a disk delays no probe":   {disk, Finding{Code: CodeNetwork, Cause: on(OnLink)}, false},
-		"a link slows no disk":     {overload, disk, false},
-		"another broker loses packets": {Finding{Code: CodeOverload, Cause: on(OnLink), Baselines: []Baseline{{Broker: 1}}},
-			Finding{Code: CodeNetwork, Cause: on(OnLink), About: &Subject{Nodes: []model.BrokerID{5}}}, false},
-		"a broker stops":            {overload, Finding{Code: CodeBrokerDown}, false},
-		"a firewall drops all data": {overload, Finding{Code: CodeNetwork}, false},
-	} {
-		c.cause.Severity, c.cause.Incident, c.cause.Leads, c.live.Severity = Warning, "i", true, Warning
-		a := Answer{Findings: []Finding{c.live}}
-		a.AddIntermittent([]Finding{c.cause}, Scope{}, observedCluster().Image)
-		if a.Findings[0].SymptomOf != "" || (a.Findings[1].SymptomOf == c.cause.Code) != c.follows {
-			t.Errorf("%s: %+v", name, a.Findings)
 		}
 	}
 }

@@ -205,7 +205,8 @@ var codeTable = []codeRow{
 		meaning: "[packets between a broker and its clients are " +
 			"lost](../operations/troubleshooting.md#network-faults-between-brokers-and-clients)"},
 	{code: CodeOverload,
-		meaning: "requests or replicas wait for a broker whose [load has risen](../operations/troubleshooting.md#slow-writes)"},
+		meaning: "requests or replicas wait for the slow link or disk of a broker whose " +
+			"[load has risen](../operations/troubleshooting.md#slow-writes)"},
 	{code: CodeUnexplainedHarm, harm: HarmBacklog, traits: neverRootCause,
 		meaning: "a backlog grows or records are dropped for an unknown reason"},
 }

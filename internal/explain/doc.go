@@ -11,13 +11,14 @@
 // Delays and growing backlogs are harm whether or not a rule explains them (checkLatency, checkBacklogs). The rules only
 // establish which brokers are waited for. findCauses then takes the slow resource (bottleneck.go) and the source of its load
 // (overload.go) from the breakdown.Table that the answer shows, and says so if that shows neither. Prefer a measurement in that
-// table to a new rule. An open incident passes its onset and its causes back in, so a rule needs no timer to keep one.
+// table to a new rule. The table has the last word: an open incident passes back only its onset, and the findings about groups
+// and quotas, so that their rules need no timer.
 //
 // # Limits
 //
-// The histories of what applications normally do are in memory. An incident keeps its cause across restarts, unless no broker
+// The histories of what applications normally do are in memory. An incident keeps a stalled group across restarts, unless no broker
 // can observe it for 5 minutes. A restarted broker takes the recent changes from the audit log, except for ACLs and recreated topics.
-// A broker keeps an hour of traffic, so only an open incident still has the cause of an older overload.
+// A broker keeps an hour of traffic, so only the incident history still has the cause of an older overload.
 //
 // # Adding a finding
 //
@@ -38,4 +39,5 @@
 //  7. The headline is never "All is well" above a finding that reports affected clients (affected.go).
 //  8. Isolation is advised only for a broker that carries no more than before, or whose pauses its peers do not share.
 //  9. Harm is a departure from what the operator declared, or from what an application normally does.
+//  10. No headline contradicts the breakdown in its answer; table_test.go checks every pinned answer.
 package explain

@@ -54,7 +54,7 @@ type Evidence struct {
 }
 
 // HeldCause is a cause of an incident that is open or can resume. The rule that found it keeps reporting it until the
-// evidence contradicts it: see mayFollowSaturation, starves and staysStalled.
+// evidence contradicts it: see starves and staysStalled.
 type HeldCause struct {
 	Code Code
 	Seen time.Time // when it was last found

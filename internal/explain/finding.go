@@ -46,8 +46,6 @@ type Finding struct {
 
 	// Incident is set if the finding is from an earlier evaluation of that incident.
 	Incident string `json:"incident,omitempty"`
-	// Leads marks the cause of an open incident; see Answer.AddIntermittent.
-	Leads bool `json:"-"`
 
 	// About is the subject in a form that programs can compare. It is nil in a finding that was too large to store.
 	About *Subject `json:"about,omitempty"`

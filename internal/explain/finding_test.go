@@ -163,7 +163,7 @@ func TestExplain(t *testing.T) {
 		{"the network between two", threeByThree, func(e *Evidence) {
 			e.lags("t", 0, report.Follower{Broker: 3, Causes: []replicastate.Cause{replicastate.CauseNetwork}, Lag: 10})
 			e.lags("t", 2, report.Follower{Broker: 1, Causes: []replicastate.Cause{replicastate.CauseNetwork}, Lag: 10})
-		}, "NETWORK network 1-3 warning: The network between brokers 1-3 is slow or is dropping packets."},
+		}, "NETWORK network 1-3 warning: The network between brokers 1-3 is likely slow or dropping packets."},
 		{"a minimum that can't be reached", map[string][][]model.BrokerID{"t": {{1}}},
 			func(e *Evidence) { e.set("t", "min.insync.replicas", "2") },
 			"MIN_ISR_UNREACHABLE topic t note: Topic t has only 1 replica, fewer than min.insync.replicas=2."},
@@ -389,7 +389,7 @@ func TestExplain(t *testing.T) {
 			part(e, "t", 0).ISR = []model.BrokerID{1, 2}
 			e.lags("t", 0, report.Follower{Broker: 3,
 				Causes: []replicastate.Cause{replicastate.CauseLeftRepeatedly, replicastate.CauseNetwork}, Lag: 10})
-		}, "NETWORK network 1-3 warning: The network between brokers 1-3 is slow or is dropping packets: " +
+		}, "NETWORK network 1-3 warning: The network between brokers 1-3 is likely slow or dropping packets: " +
 			"1 partition is under-replicated."},
 		{"restarted twice, and well", threeByThree, func(e *Evidence) {
 			e.lags("t", 0, report.Follower{Broker: 3, Causes: []replicastate.Cause{replicastate.CauseLeftRepeatedly}, InSync: true})

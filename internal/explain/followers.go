@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/diagnosis/breakdown"
 	"tidemark/internal/diagnosis/replicastate"
 	"tidemark/internal/diagnosis/report"
 	"tidemark/internal/model"
@@ -151,7 +152,7 @@ var causeTemplates = map[replicastate.Cause]findingTemplate{
 		text:   "Broker %s serves replica fetches slowly; its followers are healthy",
 		advice: "Check that broker's disk. If it stays slow, move leadership to other brokers.", copying: true},
 	replicastate.CauseNetwork: {code: CodeNetwork, of: byPath, waitsFor: OnLink,
-		text:   "The network between brokers %s is slow or is dropping packets",
+		text:   "The network between brokers %s is likely slow or dropping packets",
 		advice: "Check the network path between these two brokers. The brokers themselves are healthy.", copying: true},
 	replicastate.CauseProcessPaused: {code: CodeBrokerPaused, of: byFollower,
 		text:   "Broker %s is unresponsive (its connection is open, but it sends no fetch requests)",
@@ -246,6 +247,9 @@ func checkFollowers(q *inquiry) {
 				f.waitsForNodes = addOnce(f.waitsForNodes, s.replica)
 			}
 		}
+		if f.Code == CodeReplicasBehind {
+			f.Cause = q.causeOfSilence(g.symptoms)
+		}
 		if g.template.copying {
 			q.progressOf(func(leader, to model.BrokerID) bool {
 				return slices.ContainsFunc(g.symptoms, func(s *symptom) bool { return s.p.Leader == leader && s.replica == to })
@@ -253,6 +257,26 @@ func checkFollowers(q *inquiry) {
 		}
 		q.add(f, g.symptoms)
 	}
+}
+
+// causeOfSilence returns the Cause of a follower that sends no fetches although its process, disk and link work, and is zero
+// for any other. No load explains that. For the first seconds, a fault that is not measured yet may.
+func (q *inquiry) causeOfSilence(symptoms []*symptom) Cause {
+	const measuredWithinMs = 10_000
+	i := slices.IndexFunc(symptoms, func(s *symptom) bool { return s.hasCause(replicastate.CauseFetchStopped) })
+	if i < 0 {
+		return Cause{}
+	}
+	s := symptoms[i]
+	n, silentMs := q.Nodes[s.replica], s.reported.FetchAgeMs
+	slow := slices.Concat(q.resources.Slow(breakdown.Disk, s.replica), q.resources.Slow(breakdown.Link, s.replica, s.p.Leader))
+	switch {
+	case n == nil || len(slow) > 0 || 2*n.Pauses.LongestMs >= float64(silentMs):
+		return Cause{}
+	case silentMs < measuredWithinMs:
+		return Cause{Kind: UnknownCause, Resource: OnTimer}
+	}
+	return Cause{Kind: LessCapacity, Resource: OnTimer}
 }
 
 // route is the replication from one broker to another.

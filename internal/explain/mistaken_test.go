@@ -45,17 +45,6 @@ func TestSymptomBlamesNothingButItsCause(t *testing.T) {
 	}
 }
 
-func TestSymptomOfAnIncidentBlamesNothingButItsCause(t *testing.T) {
-	const live = "The network between nodes 1 and 2 is losing packets."
-	for resource, want := range map[Resource]string{OnLink: live, OnProcess: "The delays can be mistaken for a network fault."} {
-		a := Answer{Findings: []Finding{{Code: CodeNetwork, Severity: Warning, Sentence: live, Cause: &Cause{Resource: OnLink}}}}
-		cause := Finding{Code: CodeOverload, Severity: Warning, Incident: "i", Leads: true, Cause: &Cause{Resource: resource}}
-		if a.AddIntermittent([]Finding{cause}, Scope{}, observedCluster().Image); a.Findings[1].Sentence != want {
-			t.Errorf("%s: %s", resource, lines(a.Findings))
-		}
-	}
-}
-
 func TestQueueIsNoDistance(t *testing.T) {
 	causeCases{
 		"the brokers are far apart": {func(e *Evidence) { e.roundTrip(1, 3, 316, 316) },

@@ -42,13 +42,13 @@ func (q *inquiry) takeDemand(waits []int, onset time.Time) (rest []int) {
 		f := &q.findings[i]
 		on, ends := q.saturatedBy(f)
 		load := q.table.Conclude(ends, on == OnDisk)
-		// Without a reassignment, catch-up is a rebuild or else follows from the delay.
-		overloads := load.Change == breakdown.Risen && (load.Source != breakdown.CatchUp || q.movingTopic(load.Broker) != "")
+		slow := q.resources.Slow(breakdown.Resource(on), ends...)
+		overloads := slices.Contains(slow, load.Broker) && q.isNewLoad(load)
 		switch id := q.rebuildBehind(f, on, load); {
 		case id != model.NoBroker && (!overloads || load.Source == breakdown.Mixed):
 			rebuilds[id] = append(rebuilds[id], i)
 		case overloads:
-			explained, brokers = append(explained, i), append(brokers, ends...)
+			explained, brokers = append(explained, i), append(brokers, slow...)
 			if isMeasured := len(f.bottleneck.brokers) > 0; isMeasured && !measured || isMeasured == measured && load.Now > busiest.Now {
 				busiest, resource, measured = load, on, isMeasured
 			}
@@ -65,6 +65,11 @@ func (q *inquiry) takeDemand(waits []int, onset time.Time) (rest []int) {
 		q.addRebuild(id, rebuilds[id])
 	}
 	return slices.DeleteFunc(rest, func(i int) bool { return q.findings[i].SymptomOf != "" })
+}
+
+// isNewLoad reports whether a load has risen. Without a reassignment, catch-up is a rebuild or else follows from the delay.
+func (q *inquiry) isNewLoad(load breakdown.Conclusion) bool {
+	return load.Change == breakdown.Risen && (load.Source != breakdown.CatchUp || q.movingTopic(load.Broker) != "")
 }
 
 // mentionInheritance adds the survivor's load to the finding about a failed broker, if requests time out or the survivor lacks CPU.
@@ -134,9 +139,9 @@ func (q *inquiry) overloadFinding(load breakdown.Conclusion, resource Resource, 
 	f.Baselines = f.Baselines[:min(len(f.Baselines), baselinesMax)]
 	// A load can exceed the bandwidth, because it includes the responses that clients abandon.
 	rise := fmt.Sprintf("%s is %s, up from %s", resource, perSecond(load.Now), perSecond(load.Before))
-	f.Sentence = fmt.Sprintf("Broker %s is overloaded: the load on its %s", q.brokerLabel(load.Broker), rise)
+	f.Sentence = fmt.Sprintf("Broker %s is likely overloaded: the load on its %s", q.brokerLabel(load.Broker), rise)
 	if len(f.waitsForNodes) > 1 {
-		f.Sentence = fmt.Sprintf("B%s are overloaded: the load on broker %d's %s", nodeList("roker", f.waitsForNodes), load.Broker, rise)
+		f.Sentence = fmt.Sprintf("B%s are likely overloaded: the load on broker %d's %s", nodeList("roker", f.waitsForNodes), load.Broker, rise)
 	}
 	f.Evidence = map[string]any{"bytesPerSecond": int64(load.Now), "bytesPerSecondBefore": int64(load.Before), "waitsFor": resource,
 		"nodes": f.waitsForNodes}
@@ -212,7 +217,7 @@ func (q *inquiry) nameContributor(f *draft, load breakdown.Conclusion) {
 		f.Advice = fmt.Sprintf("Bring %s back. Until then, reduce the load on broker %d.", nodeList("broker", offline), load.Broker)
 		if i := q.findingFor(offline[0]); i >= 0 { // so that the overload does not rank below the failure
 			f.About.Partitions = q.findings[i].About.Partitions
-			q.findings[i].amend(fmt.Sprintf("broker %d has inherited its leaders and is overloaded", load.Broker))
+			q.findings[i].amend(fmt.Sprintf("broker %d has inherited its leaders and is likely overloaded", load.Broker))
 		}
 	case isHot && load.Source != breakdown.Consumers:
 		blame(named(OfTopic, topic), ByPartition, hot.String())

@@ -55,21 +55,20 @@ func TestOverloadStaysTheCause(t *testing.T) {
 			stopped(e)
 			e.Nodes[1].Blocked = []report.BlockedRebalance{{Group: "g", Client: "c", Seconds: 40, SilentSeconds: 40, SessionSeconds: 45}}
 		}, producer},
-		"the load has fallen": {func(e *Evidence) { stopped(e); e.holdsOverload(300) }, "REPLICAS_BEHIND broker 3"},
+		"the load has fallen": {func(e *Evidence) { stopped(e); e.holdsOverload(300); e.roundTrips(0.3, 0.3, 0.3) }, "REPLICAS_BEHIND broker 3"},
 		"another broker's disk": {func(e *Evidence) { e.copiesTo(3, 300, 400, replicastate.CauseSlowDiskFollower) },
 			"FOLLOWER_DISK_SLOW broker 3: capacity disk"},
-		"the incident has ended": {func(e *Evidence) { stopped(e); e.Held = []HeldCause{{Ended: true}} }, "REPLICAS_BEHIND broker 3"},
+		"the link is fast again": {func(e *Evidence) { stopped(e); e.roundTrips(0.3, 0.3, 0.3) }, "REPLICAS_BEHIND broker 3"},
 		"the cluster copes":      {func(*Evidence) {}, ""},
 	} {
 		e := observedCluster()
 		e.At = e.At.Add(10 * time.Minute)
+		e.roundTrips(300, 300, 0.3)
 		c.later(e)
-		ended := len(e.Held) > 0 && e.Held[0].Ended
 		if e.Onset.IsZero() {
 			e.holdsOverload(900, flow(report.Produced, "t", 150, 450), clientFlow(report.Produced, "import", 0, 300),
 				clientFlow(report.Produced, "shop", 150, 150))
 		}
-		e.Held[0].Ended = ended
 		a := Explain(e, Scope{})
 		baselines := []Baseline{{Broker: 1, Resource: OnLink, Since: e.Onset, Before: 300 << 10, After: 900 << 10}}
 		if got := rootCauses(a); got != c.want || c.want == producer && !slices.Equal(a.Findings[0].Baselines, baselines) {
@@ -110,6 +109,7 @@ func TestRebuildIsNoNetworkFault(t *testing.T) {
 func TestInheritedLeadersAreNoClientsFault(t *testing.T) {
 	e := observedCluster()
 	e.waits(1, 2, "return")
+	e.roundTrip(1, 2, 300, 0.2)
 	e.carries(1, 400, 800, clientFlow(report.Produced, "shop", 200, 400))
 	e.carries(3, 400, 400, clientFlow(report.Produced, "shop", 200, 200))
 	own, gone := &e.Nodes[1].Activity[0], e.Nodes[3].Activity[0]
@@ -144,19 +144,10 @@ func TestRetriesOfSlowRequestsAreNoOverload(t *testing.T) {
 		own := &e.Nodes[1].Activity[0]
 		own.Writes, own.Replicas = &report.WriteTimes{TotalMs: 2000, ReplicationMs: 1990}, []report.ReplicaWait{{Replica: 3, Share: 1}}
 		e.Nodes[3].Disks[0].WriteMs = followerWriteMs
+		e.roundTrips(300, 300, 0.3)
 		if a := Explain(e, Scope{}); a.Healthy || strings.Contains(rootCauses(a), "OVERLOAD") != overloaded {
 			t.Errorf("the follower writes in %v ms: %s", followerWriteMs, lines(a.Findings))
 		}
-	}
-}
-
-func TestIncidentsCauseFollowsOnlyCriticalFaults(t *testing.T) {
-	waits := &Cause{Kind: LessCapacity, Resource: OnLink}
-	a := Answer{Findings: []Finding{{Code: CodeDiskFull, Severity: Critical}, {Code: CodeNetwork, Severity: Critical, Cause: waits},
-		{Code: CodeDiskStalled, Severity: Critical, Cause: &Cause{Kind: LessCapacity, Resource: OnDisk}}}}
-	a.AddIntermittent([]Finding{{Code: CodeOverload, Severity: Warning, Leads: true}}, Scope{}, observedCluster().Image)
-	if f := a.Findings; len(f) != 4 || f[0].Code != CodeDiskFull || f[1].Code != CodeDiskStalled || f[2].Code != CodeOverload {
-		t.Error(lines(f))
 	}
 }
 

@@ -20,8 +20,12 @@ func checkOfflinePartitions(q *inquiry) {
 	}
 	p := of[0].p
 	advice, command := q.electionAdvice(of)
+	sentence := "No replica is eligible to become leader"
+	if q.hasLostItsData(of) {
+		sentence = "No replica has the data of the last leader, because the brokers that held it returned without its files"
+	}
 	q.add(draft{Code: CodeNoLeader, Severity: Critical, Culprit: named(OfTopic, p.TP.Topic),
-		Sentence: "No replica is eligible to become leader",
+		Sentence: sentence,
 		Evidence: map[string]any{"candidates": Candidates(q.Evidence, p)},
 		Advice:   advice, Command: command,
 	}, of)

@@ -90,6 +90,7 @@ func explained(t *testing.T, e *Evidence, s Scope) Answer {
 
 func checkPinned(t *testing.T, a Answer) {
 	t.Helper()
+	checkAgainstTable(t, a)
 	answer := pinnedText(t, a)
 	answered[t.Name()] = addOnce(answered[t.Name()], answer)
 	want := pinned[t.Name()]

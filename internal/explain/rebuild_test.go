@@ -54,7 +54,7 @@ func TestLargeRebuildStaysTheCause(t *testing.T) {
 			copies(9000, replicastate.CauseBacklog)(e)
 			e.waits(2, 1, "append")
 			e.carries(1, 300, 9300, flow(report.Copied, "t", 0, 9000))
-			part(e, "t", 2).Adding = []model.BrokerID{1}
+			part(e, "t", 2).Adding, e.Nodes[1].Disks[0].WriteMs = []model.BrokerID{1}, 15
 		}, rebuild + "; OVERLOAD topic t: demand disk move t"},
 	}.check(t, func(e *Evidence) {
 		e.Nodes[3].Started = e.At.Add(-10 * time.Minute)

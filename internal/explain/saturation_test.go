@@ -60,6 +60,7 @@ func TestLeaderThatReplicatesPromptlyIsNotOverloaded(t *testing.T) {
 		e.copiesTo(3, 50, 100, replicastate.CauseSlowerThanLeader)
 		e.carries(1, 300, 900, flow(report.Produced, "t", 150, 450))
 		e.Nodes[1].Activity[0].Replicas = []report.ReplicaWait{{Replica: 2, Share: 1, NetworkMs: networkMs}, {Replica: 3}}
+		e.roundTrips(networkMs, networkMs, 0.3)
 		if a := Explain(e, Scope{}); strings.Contains(rootCauses(a), "OVERLOAD") != overloaded {
 			t.Errorf("%v ms: %s", networkMs, lines(a.Findings))
 		}

@@ -129,7 +129,7 @@ func checkSlowLinks(q *inquiry) {
 		q.locate(g.node, draft{Code: CodeNetwork, Culprit: brokerCulprit(g.node),
 			Evidence: map[string]any{"probeMs": longest},
 			Cause:    Cause{Resource: OnLink},
-			Sentence: fmt.Sprintf("The network of broker %s is slow: replication between it and %s waits for round trips",
+			Sentence: fmt.Sprintf("The network of broker %s is likely slow: replication between it and %s waits for round trips",
 				q.brokerLabel(g.node), nodeList("broker", g.peers)),
 			Advice: "Check the latency and bandwidth of that broker's network interface. The other brokers' links are not slow."})
 	}

@@ -267,7 +267,7 @@ func TestWitnesses(t *testing.T) {
 			e.link(2, 3, "", func(l *report.Link) { l.Contact, l.FailingMs = report.Paused, 600 })
 		}, "", ""},
 		{"a slow network at one broker", func(e *Evidence) { e.waits(3, 1, "return"); e.waits(1, 3, "return"); e.waits(2, 3, "return") },
-			"NETWORK broker 3 warning", "is slow"},
+			"NETWORK broker 3 warning", "is likely slow"},
 		{"an isolated node", func(e *Evidence) {
 			e.stopsFetching(1, 2, 3)
 			e.link(1, anyNode, "", cut)

@@ -35,7 +35,9 @@ func (cases causeCases) check(t *testing.T, common func(*Evidence)) {
 		e := observedCluster()
 		common(e)
 		c.state(e)
-		if a := Explain(e, Scope{}); rootCauses(a) != c.want {
+		a := Explain(e, Scope{})
+		checkAgainstTable(t, a)
+		if rootCauses(a) != c.want {
 			t.Errorf("%s: %s, want %s\n%s", name, rootCauses(a), c.want, lines(a.Findings))
 		}
 	}
@@ -44,10 +46,11 @@ func (cases causeCases) check(t *testing.T, common func(*Evidence)) {
 func TestRiseIsNoCauseIfEqualLinksCarryIt(t *testing.T) {
 	const overload = "OVERLOAD topic t: demand link topic t"
 	causeCases{
-		"peers carry it easily":      {func(*Evidence) {}, "NETWORK broker 1: capacity link"},
-		"peers send less":            {func(e *Evidence) { e.moves(600, 300, 2, 3) }, overload},
-		"peers are near their limit": {func(e *Evidence) { e.replicateWithin(70*time.Millisecond, 2, 3) }, overload},
-		"peers run 0.5":              {func(e *Evidence) { e.moves(0, 0, 2, 3) }, overload},
+		"peers carry it easily": {func(*Evidence) {}, "NETWORK broker 1: capacity link"},
+		"peers send less": {func(e *Evidence) { e.moves(600, 300, 2, 3); e.carries(2, 300, 300); e.carries(3, 300, 300) },
+			overload},
+		"peers are near their limit": {func(e *Evidence) { e.replicateWithin(70*time.Millisecond, 2, 3); e.roundTrip(2, 3, 90, 0.2) },
+			overload},
 	}.check(t, func(e *Evidence) {
 		e.slowLinkOfLeader()
 		e.replicateWithin(time.Millisecond, 2, 3)
@@ -100,8 +103,8 @@ func TestTrafficIsChargedInEachDirection(t *testing.T) {
 	})
 }
 
-// An incident holds the overload of broker 1's link, and the load has not fallen.
-func TestHeldOverloadYieldsToTheNextFault(t *testing.T) {
+// Broker 1's link was overloaded, and is fast again although the load has not fallen.
+func TestEarlierOverloadYieldsToTheNextFault(t *testing.T) {
 	silentFor := func(d time.Duration) func(*Evidence) {
 		return func(e *Evidence) {
 			e.copiesTo(3, 0, 0, replicastate.CauseFetchStopped)
@@ -109,8 +112,7 @@ func TestHeldOverloadYieldsToTheNextFault(t *testing.T) {
 		}
 	}
 	causeCases{
-		"a follower awaits a response": {silentFor(20 * time.Second), "OVERLOAD topic t: demand link topic t"},
-		"a follower stops":             {silentFor(time.Minute), "REPLICAS_BEHIND broker 3"},
+		"a follower stops": {silentFor(20 * time.Second), "REPLICAS_BEHIND broker 3: capacity timer"},
 		"the controller slows": {func(e *Evidence) {
 			e.Nodes[1].Load.DelayedAgo, e.Nodes[1].ControllerLatency = 0, &report.ControllerLatency{Requests: 40, CommitMs: 900}
 		}, "CONTROLLER_SLOW controller 1"},
@@ -152,5 +154,6 @@ func TestOverloadExplainsOnlyGroupsThatStalledWithIt(t *testing.T) {
 		e.waits(2, 1, "append")
 		e.carries(1, 300, 900, flow(report.Produced, "t", 0, 900))
 		e.stallsOn(1)
+		e.Nodes[1].Disks[0].WriteMs = 15
 	})
 }

@@ -66,7 +66,9 @@ func findCauses(q *inquiry) {
 			q.findings[i].follow(&q.findings[lead])
 		}
 	}
-	q.findings = slices.DeleteFunc(q.findings, func(f draft) bool { return f.merged })
+	// Uneven traffic is no news beside a slow resource, and OVERLOAD names the partition if that fills it.
+	slow := slices.ContainsFunc(waits, func(i int) bool { return len(q.findings[i].bottleneck.brokers) > 0 })
+	q.findings = slices.DeleteFunc(q.findings, func(f draft) bool { return f.merged || slow && f.Code == CodeHotPartition })
 }
 
 // earliest ignores a zero time.
@@ -78,7 +80,7 @@ func earliest(a, b time.Time) time.Time {
 }
 
 // mayFollowSaturation matches the findings that name no resource, but that a saturated one can cause: lost probes, a broker
-// that cannot apply the metadata, and during an overload or beside a slow resource a lagging follower or a slow controller.
+// that cannot apply the metadata, and beside a slow resource a lagging follower or a slow controller.
 func (q *inquiry) mayFollowSaturation(f *draft) bool {
 	if f.Code != CodeControllerSlow && f.Code != CodeFetchersBusy && !q.isUnexplainedLag(f) {
 		return f.stillFlows || f.Code == CodeBrokerSuperseded && q.resources.Row(f.Culprit.Nodes[0]).DiskMs >= longSyncMs
@@ -90,8 +92,7 @@ func (q *inquiry) mayFollowSaturation(f *draft) bool {
 	if f.Code == CodeControllerSlow {
 		return slow && !slowDisk
 	}
-	overloaded := slices.ContainsFunc(q.Held, func(h HeldCause) bool { return h.Code == CodeOverload && !h.Ended })
-	return slow || overloaded || f.Code == CodeFetchersBusy && slowDisk
+	return slow || f.Code == CodeFetchersBusy && slowDisk
 }
 
 // onsetOf returns when leaders began to wait for these brokers, or zero. It prefers what producers noticed to the lag of followers.
@@ -157,8 +158,12 @@ func (q *inquiry) timerExplains(leader *report.Node, w report.Wait) bool {
 
 // alike returns the findings about the one resource that is waited for on most brokers, if there is one, and those brokers.
 func (q *inquiry) alike(findings []int) (same []int, brokers []model.BrokerID) {
+	if len(findings) == 0 {
+		return nil, nil
+	}
 	for _, resource := range []Resource{OnTimer, OnDisk, OnLink, OnProcess} {
-		shared := resource == OnLink && q.resources.AllLinksSlow() && !q.isolated
+		slow := q.slowOnMost(resource)
+		shared := slow != nil
 		same, brokers = nil, nil
 		for _, i := range findings {
 			if f := &q.findings[i]; f.Cause.Resource == resource && (shared || !q.isLocated(f)) {
@@ -166,12 +171,23 @@ func (q *inquiry) alike(findings []int) (same []int, brokers []model.BrokerID) {
 			}
 		}
 		if brokers = slices.Compact(slices.Sorted(slices.Values(brokers))); shared && len(same) > 0 {
-			return same, q.activeBrokers()
+			return same, slow
 		} else if onePath := resource == OnLink && len(brokers) <= 2; len(same) > 1 && q.mostBrokers(brokers) && !onePath {
 			return same, brokers
 		}
 	}
 	return nil, nil
+}
+
+// slowOnMost returns the brokers on which the table marks a resource as slow, or nil unless those are most of several.
+func (q *inquiry) slowOnMost(resource Resource) []model.BrokerID {
+	switch slow := q.resources.Slow(breakdown.Resource(resource), q.activeBrokers()...); {
+	case resource == OnLink && q.resources.AllLinksSlow() && !q.isolated:
+		return q.activeBrokers()
+	case resource != OnLink && len(slow) > 1 && q.mostBrokers(slow):
+		return slow
+	}
+	return nil
 }
 
 // isLocated reports whether witnesses have found the culprit to differ from the other brokers.
@@ -212,20 +228,22 @@ func (q *inquiry) explainWaiting(f *draft) {
 	settings := q.settingsOnPath(f)
 	load := q.table.Conclude(brokers, f.Cause.Resource == OnDisk)
 	switch {
-	case len(settings) > 0 && !isSlow && f.Code != CodeRequestsSlow: // for which the resource is only a guess
+	// The resource of slow requests is only a guess, and checkLinkLimits measures whether a setting limits a link.
+	case len(settings) > 0 && !isSlow && f.Code != CodeRequestsSlow && f.Cause.Resource != OnLink:
 		f.waitsForNodes, f.Culprit, f.Cause.Kind, f.Never = brokers, named(OfSetting, settings[0].name), BySetting, true
-		f.Advice, f.Command = "Restore the defaults of these settings. For one in a broker's configuration file, that needs a restart.", ""
+		f.Advice, f.Command = "These settings are the likely cause, so restore their defaults. For one in a broker's configuration "+
+			"file, that needs a restart.", ""
 	case !isSlow && f.Cause.Resource == OnLink && q.resources.ClearsNetwork(slices.Concat(own, leaders)...) &&
 		!q.table.ShowsOnlyTransit(leaders, own):
 		f.dropClaim("")
 		f.waitsForNodes, f.Culprit, f.Cause = brokers, named(OfCluster, "unknown"), Cause{Kind: UnknownCause}
-		f.amend("the cause is unknown: probes find the network between these brokers fast")
+		f.amend("the cause is unclear: probes find the network between these brokers fast")
 		f.Advice, f.Command = "Compare the write times, resources and traffic in the breakdown (tidemark explain --details).", ""
 	case q.isolated && f.Code == CodeNetwork: // its own paths do not show which end is slow
 		f.Cause.Kind = UnknownCause
 	case q.mayBeDemand(f, load):
 		f.Cause.Kind = UnknownCause
-		f.amend(map[bool]string{false: "it is not known yet whether more load is the cause",
+		f.amend(map[bool]string{false: "it is unclear whether more load is the cause",
 			true: "the load rose only after the delays had begun, as it does with retries"}[load.RoseLater])
 	case isSlow || f.Cause.Resource != OnTimer && f.Code != CodeRequestsSlow:
 		f.Cause.Kind = LessCapacity
@@ -240,7 +258,7 @@ func (q *inquiry) explainWaiting(f *draft) {
 		}
 	default:
 		if f.Cause.Kind = UnknownCause; f.Code != CodeRequestsSlow {
-			f.amend("the cause is unknown")
+			f.amend("the cause is unclear")
 		}
 	}
 	if len(settings) > 0 {
@@ -254,7 +272,8 @@ func (q *inquiry) explainWaiting(f *draft) {
 func (q *inquiry) mayBeDemand(f *draft, load breakdown.Conclusion) bool {
 	rising := q.Onset.IsZero() || load.Now > 1.05*load.Before // an incident opens within seconds
 	justBegan := load.Compared && q.At.Sub(q.table.Before) < 2*report.PresentSeconds*time.Second && rising
-	carriesMore := load.Change == breakdown.Risen && len(f.bottleneck.brokers) > 0 // but nothing is known to have started it
+	// Nothing is known to have started the rise, or the table shows no resource that it fills.
+	carriesMore := load.Change == breakdown.Risen && len(f.bottleneck.brokers) > 0 || q.isNewLoad(load)
 	unclear := load.Change == breakdown.Unclear || carriesMore || justBegan && load.Now >= load.Before
 	return unclear && f.Cause.Resource != OnProcess && !q.hasSlowerEnd(f.waitedFor(), f.Cause.Resource)
 }

@@ -63,12 +63,13 @@ func (e *Evidence) choose(name, value string, ids ...model.BrokerID) {
 	}
 }
 
-// slowLinkOfLeader makes both followers of broker 1 look slow, to it alone.
+// slowLinkOfLeader delays the packets of broker 1, so that both its followers look slow.
 func (e *Evidence) slowLinkOfLeader() {
 	e.waits(1, 2, "return")
 	e.waits(1, 3, "return")
 	slow := health.Reading{Delay: 400 * time.Millisecond, Baseline: time.Millisecond, Elevated: true}
 	e.Nodes[1].Health.Followers = []health.Follower{{Broker: 2, Reading: slow}, {Broker: 3, Reading: slow}}
+	e.roundTrips(300, 300, 0.3)
 	e.carries(2, 300, 300)
 	e.carries(3, 300, 300)
 }
@@ -152,7 +153,11 @@ func TestCauseOfWaiting(t *testing.T) {
 			part(e, "t", 0).Adding = []model.BrokerID{3}
 		}, "OVERLOAD topic t: demand link move t", none},
 		{"followers catch up after each delay", overloaded(flow(report.Copied, "t", 0, 600), steady),
-			"NETWORK broker 1: capacity link", isolate},
+			"NETWORK broker 1: unknown link", none},
+		{"the load has risen, and probes find no slow link", func(e *Evidence) {
+			overloaded(flow(report.Produced, "t", 0, 600))(e)
+			e.roundTrips(0, 0, 0)
+		}, "NETWORK broker 1: unknown link", none},
 		{"another broker's load does not excuse a slow follower", func(e *Evidence) {
 			e.waits(1, 3, "append")
 			e.carries(1, 300, 900, steady)
@@ -231,10 +236,11 @@ func TestCauseOfWaiting(t *testing.T) {
 func TestReleasedCodeFiresUnderAnOverload(t *testing.T) {
 	e := observedCluster()
 	e.allWait("return")
+	e.roundTrips(300, 300, 300)
 	for id := range e.Nodes {
 		e.carries(id, 300, 900, flow(report.Produced, "t", 0, 900))
 	}
-	const want = "OVERLOAD topic t warning: Brokers 1, 2 and 3 are overloaded"
+	const want = "OVERLOAD topic t warning: Brokers 1, 2 and 3 are likely overloaded"
 	list := explained(t, e, Scope{}).Findings
 	if len(list) != 2 || !strings.HasPrefix(lines(list), want) || list[1].Code != CodeWritesWait || list[1].Severity != Warning {
 		t.Error(lines(list))
@@ -259,6 +265,7 @@ func TestSideEffectsFollowTheirCause(t *testing.T) {
 			e.waits(1, 3, "return")
 			e.carries(3, 300, 900, flow(report.Produced, "t", 0, 900))
 			e.carries(1, 300, 900, flow(report.Produced, "t", 0, 900))
+			e.roundTrips(300, 300, 300)
 			e.Nodes[1].Health.Followers = []health.Follower{{Broker: 3, Reading: health.Reading{Delay: time.Second}}}
 			e.link(2, 1, report.AsBroker, func(l *report.Link) {
 				l.Contact, l.Errno, l.Receiving, l.FailingMs = report.Unreachable, "ETIMEDOUT", true, 5000
@@ -271,8 +278,9 @@ func TestSideEffectsFollowTheirCause(t *testing.T) {
 				Seconds: 20, Active: 20}}
 			e.Nodes[2].SlowGroups = []report.SlowGroup{{Group: "g", Topic: "t", Lag: 9000, Consumed: 100, Produced: 400}}
 		}, "RETENTION_OVERTAKES, GROUP_FALLS_BEHIND"},
-		"it cannot stall a group everywhere": {func(e *Evidence) { e.slowLinkOfLeader(); e.stallsOn(3) }, "NETWORK, GROUP_STALLED"},
-		"it can stall its own partition":     {func(e *Evidence) { e.slowLinkOfLeader(); e.stallsOn(1) }, "NETWORK"},
+		"it cannot stall a group everywhere": {func(e *Evidence) { e.slowLinkOfLeader(); e.roundTrips(0, 0, 0); e.stallsOn(3) },
+			"NETWORK, GROUP_STALLED"},
+		"it can stall its own partition": {func(e *Evidence) { e.slowLinkOfLeader(); e.stallsOn(1) }, "NETWORK"},
 	} {
 		e := observedCluster()
 		c.fault(e)

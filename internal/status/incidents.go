@@ -237,11 +237,13 @@ func oldestStart(e *explain.Evidence) time.Time {
 	return oldest.Round(0)
 }
 
-// isPartial reports whether e lacks the metadata, or the reports of most brokers that can send one.
+// isPartial reports whether e lacks the metadata, or the reports of most brokers that can send one. Of two equal
+// sides of a network partition, the one without a controller is partial.
 func isPartial(e *explain.Evidence) bool {
 	live := observers(e.Image)
 	missing := slices.DeleteFunc(slices.Clone(live), func(id model.BrokerID) bool { return e.Nodes[id] != nil })
-	return e.Image.MetadataVersion() == 0 || 2*len(missing) > len(live)
+	cutInHalf := len(missing) > 0 && 2*len(missing) == len(live) && e.Quorum.Leader == model.NoBroker
+	return e.Image.MetadataVersion() == 0 || 2*len(missing) > len(live) || cutInHalf
 }
 
 // Incidents returns the incidents that lasted beyond since. It first completes this node's history from other nodes.

@@ -4,6 +4,8 @@
 // explain must print no destructive command, and none of the shipped alerts may fire, except ThrottledClient
 // during peaks at a quota. A broker is then killed, to show that the same checks notice a fault.
 //
+// TestFrameworksFireNoFinding is stricter: five patterns of common frameworks must not even cause a note.
+//
 // TestIncidents is the counterpart: it stages faults, each on its own cluster. Each must be one incident, and the first
 // finding must name it.
 package healthy

@@ -15,8 +15,8 @@ import (
 	"tidemark/internal/explain"
 )
 
-// printBreakdown prints nothing for a cluster that measures none.
-func printBreakdown(w io.Writer, t *breakdown.Table) error {
+// printBreakdown prints nothing for a cluster that measures none. Without traffic, it prints only the times.
+func printBreakdown(w io.Writer, t *breakdown.Table, traffic bool) error {
 	if t == nil {
 		return nil
 	}
@@ -34,6 +34,10 @@ func printBreakdown(w io.Writer, t *breakdown.Table) error {
 		[]string{"LEADER", "REPLICA", "LAST", "FETCH", "NETWORK", "APPEND", "ISR-CHANGE", "LAG"}, replicationRows(t))
 	section("Resources, each measured on its own",
 		[]string{"NODE", "CPU-WAIT", "PAUSED", "DISK", "ROUND-TRIP", "LINK-DELAY", "LOSS", "SLOW"}, resourceRows(t))
+	if !traffic {
+		_, err := io.WriteString(w, b.String())
+		return err
+	}
 	if !t.Before.IsZero() {
 		compared = "now, and before (up to " + t.Before.Local().Format(time.TimeOnly) + ")"
 	}

@@ -49,7 +49,7 @@ consumed  reader-1 and similar  User:a     9 MB  0 B
 These sums lack the traffic of some brokers (2), so a change may be only apparent.
 `
 	var b strings.Builder
-	if err := printBreakdown(&b, table); err != nil || b.String() != want {
+	if err := printBreakdown(&b, table, true); err != nil || b.String() != want {
 		t.Errorf("%v:\n%s", err, b.String())
 	}
 }

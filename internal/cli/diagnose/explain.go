@@ -80,12 +80,14 @@ restarts.`,
 					return output.JSON(env.Out, a)
 				}
 				if width := f.summaryWidth(env); width > 0 {
-					return printSummary(env, a, width, time.Now())
+					err = printSummary(env, a, width, time.Now())
+				} else {
+					err = printAnswer(env.WithHints(env.Out), a, time.Now())
 				}
-				if err := printAnswer(env.WithHints(env.Out), a, time.Now()); err != nil || !f.details {
+				if err != nil || !f.details && !isUnclear(a) {
 					return err
 				}
-				return printBreakdown(env.Out, a.Breakdown)
+				return printBreakdown(env.Out, a.Breakdown, f.details)
 			})
 		},
 	}
@@ -101,6 +103,12 @@ restarts.`,
 		c.MarkFlagsMutuallyExclusive("since", scope)
 	}
 	return c
+}
+
+// isUnclear reports whether the first finding is a delay for which no measurement stands out.
+func isUnclear(a explain.Answer) bool {
+	return len(a.Findings) > 0 && a.Findings[0].Cause != nil && a.Findings[0].Cause.Kind == explain.UnknownCause &&
+		slices.ContainsFunc(a.Findings[0].Harm, func(h explain.Harm) bool { return h.Kind == explain.HarmDelay })
 }
 
 const everyPartition = -1

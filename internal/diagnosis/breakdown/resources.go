@@ -146,7 +146,11 @@ func (n *Node) addOwn(r *report.Node) {
 	for _, d := range r.Disks {
 		n.DiskMs = max(n.DiskMs, d.WriteMs+d.SyncMs)
 	}
-	if slices.ContainsFunc(r.Disks, IsSlowDisk) {
+	queued := func(d report.DiskActivity) bool { // the means have neither reads nor unfinished operations
+		pendingMs := max(d.PendingMs, d.PendingReadMs) - r.Pauses.LongestMs
+		return health.DiskStall(time.Duration(pendingMs)*time.Millisecond, 0) >= health.Notify
+	}
+	if slices.ContainsFunc(r.Disks, IsSlowDisk) || slices.ContainsFunc(r.Disks, queued) {
 		n.Slow = append(n.Slow, Disk)
 	}
 	if n.IsStarved() || health.Paused(n.PausedShare, 0, nil) > health.Normal {

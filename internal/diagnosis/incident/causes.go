@@ -11,8 +11,6 @@ import (
 
 const (
 	causesMax = 6
-	// failedStartSightings exceeds what the probes around a stop can cause.
-	failedStartSightings = 3
 	// settleFor is how long a cause's finding follows the latest evaluation. Early ones lack the impact, and late ones
 	// show the recovery.
 	settleFor = 10 * time.Second
@@ -69,14 +67,23 @@ func (r *Record) addCause(f *explain.Finding, o *Observation, previous time.Time
 	worse := compareImpact(f, &c.Finding)
 	if isNew || isPast(f) && !isPause(f) || worse > 0 || worse == 0 && r.LastSeen.Sub(c.First) <= settleFor {
 		c.Finding, c.Secrets = stored(f, o.Secrets())
-	} else if (isDown(f) || f.Code == explain.CodeGroupStalled) && f.Never && !c.Finding.Never { // the reason has become known
+	} else if addsReason(f, &c.Finding) {
 		explained := *f
 		explained.Severity, explained.AffectsClients = c.Finding.Severity, c.Finding.AffectsClients
 		c.Finding, c.Secrets = stored(&explained, o.Secrets())
 	}
 	c.Finding.Starves = f.Starves
+	if f.SymptomOf == explain.CodeRackOffline { // one broker of a rack is noticed first
+		c.Finding.SymptomOf = f.SymptomOf
+	}
 	r.sortCauses()
 	return isNew && r.causeOf(f) != nil
+}
+
+// addsReason reports whether the reason for a stored finding has become known.
+func addsReason(f, old *explain.Finding) bool {
+	lasts := (isDown(f) || f.Code == explain.CodeGroupStalled) && f.Never && !old.Never
+	return lasts || depthOf(old) == unexplained && depthOf(f) == root
 }
 
 // compareImpact is positive if a shows more of a problem than b.
@@ -97,44 +104,16 @@ func compareImpact(a, b *explain.Finding) int {
 	return slices.Compare(measures(a), measures(b))
 }
 
-// sortCauses puts the best cause first, and drops the weakest beyond causesMax. Among root causes, one that was
-// blamed for a moment loses against one that persisted.
+// sortCauses keeps the findings in time order, except that the first of those that explain the most is at the front, where
+// every release looks for the incident's cause. Beyond causesMax, it drops the latest.
 func (r *Record) sortCauses() {
-	weight := func(c Cause) int { return c.Sightings << (2 * (1 + severityRank(c.Finding.Severity))) }
-	slices.SortStableFunc(r.Causes, func(a, b Cause) int {
-		return cmp.Or(cmp.Compare(depthOf(&b.Finding), depthOf(&a.Finding)), cmp.Compare(weight(b), weight(a)))
-	})
-	// A rebuild is a consequence, and yet the cause of the brief delays on the links that it fills.
-	if best := r.Causes[0]; waitsForNode(&best.Finding) {
-		r.promote(slices.IndexFunc(r.Causes, func(c Cause) bool {
-			return c.Finding.Code == explain.CodeCatchingUp && c.Finding.SymptomOf == "" &&
-				c.Finding.Cause != nil && weight(c) > weight(best)
-		}))
-	}
-	// What was blamed only after a broker had gone down cannot be the reason for that.
-	i := slices.IndexFunc(r.Causes, func(c Cause) bool { return isDown(&c.Finding) })
-	if i > 0 && r.Causes[0].First.After(r.Causes[i].First) {
-		r.promote(i)
-	}
-	// But if it returned promptly and could not rejoin, the restart was not the problem.
-	if down := &r.Causes[0]; isDown(&down.Finding) && !down.Finding.Never {
-		r.promote(slices.IndexFunc(r.Causes, func(c Cause) bool {
-			lasted := c.Sightings >= failedStartSightings && (c.First.Sub(down.First) <= relatedWithin || c.Sightings > down.Sightings)
-			return lasted && isFailedStart(&c.Finding) && sharesCulprit(&c.Finding, &down.Finding)
-		}))
-	}
-	r.Causes = r.Causes[:min(len(r.Causes), causesMax)]
+	slices.SortStableFunc(r.Causes, func(a, b Cause) int { return a.First.Compare(b.First) })
+	cause := slices.MaxFunc(r.Causes, func(a, b Cause) int { return cmp.Compare(depthOf(&a.Finding), depthOf(&b.Finding)) })
+	others := slices.DeleteFunc(r.Causes, func(c Cause) bool { return c.Key == cause.Key })
+	r.Causes = slices.Insert(others[:min(len(others), causesMax-1)], 0, cause)
 }
 
-// promote makes a cause the best one. It ignores the index -1.
-func (r *Record) promote(i int) {
-	if i > 0 {
-		c := r.Causes[i]
-		r.Causes = slices.Insert(slices.Delete(r.Causes, i, i+1), 0, c)
-	}
-}
-
-// recurringCause is the best cause of the last two episodes.
+// recurringCause is the first cause of the last two episodes.
 func (r *Record) recurringCause() *Cause {
 	since := r.Resumed.Add(-2*r.Quiet - holdMin)
 	recurs := func(c Cause) bool {

@@ -1,11 +1,12 @@
 // Package incident turns a series of diagnoses into a history of incidents. It is pure: package status evaluates the
 // cluster, passes each result to History.Observe, copies the history between nodes and stores it.
 //
-// It finds no causes. It only decides which findings belong together (match.go), and which explains the others (causes.go).
+// It finds no causes. It only decides which findings belong together (match.go), and keeps them in time order (causes.go).
 //
 // # Invariants
 //
-//  1. An incident keeps its ID while its problem recurs, and while its culprit or code changes.
+//  1. An incident keeps its ID while its culprit or code changes. Once it has ended, only the same fault of the same culprit
+//     reopens it.
 //  2. Findings that are seen together are separate incidents, unless one is a consequence, they are the same fault of several
 //     nodes, or they delay the same requests.
 //  3. An end is observed, or marked as unobserved. A period without an evaluation is reported as such, unless it

@@ -28,7 +28,7 @@ func TestConsecutiveFaultsKeepTheirOwnCauses(t *testing.T) {
 		{disk, overload, "[2 t]"},
 		{disk, "FOLLOWER_DISK_SLOW broker:3 waits=disk harm=", "[2 3]"},
 		{disk, "WRITES_WAIT broker:2 waits=disk harm=", "[2]"},
-		{overload, "CATCHING_UP broker:3 harm=", "[t]"},
+		{overload, "CATCHING_UP broker:3 waits=link harm=", "[t]"},
 	} {
 		var h History
 		now := play(&h, 1, "0:", "10: "+c.first, "50: "+c.first, "90: "+c.first, "100:", "120: "+c.second, "130:")
@@ -78,55 +78,25 @@ func TestOnsetIsThatOfTheOldestCurrentIncident(t *testing.T) {
 	}
 }
 
-func TestOpenIncidentsCauseLeads(t *testing.T) {
-	const cause, symptom = "OVERLOAD client:etl waits=link harm=orders", "NETWORK broker:2 waits=link harm=orders"
-	measured := finding("OVERLOAD topic:t waits=link")
-	measured.Cause.Contributor = &explain.Contributor{Kind: explain.ByTopic, ID: "t"}
-	for name, c := range map[string]struct {
-		live  explain.Finding
-		at    int
-		leads bool
-	}{
-		"only a symptom shows":         {finding(symptom), 30, true},
-		"the cause shows":              {finding(cause), 30, false},
-		"another source is measured":   {measured, 30, false},
-		"the problem is unrelated":     {finding("GROUP_STALLED group:g"), 30, false},
-		"the cause was found long ago": {finding(symptom), 100, false},
-	} {
-		var h History
-		play(&h, 1, "0:", "10: "+cause, "12: "+cause, "14: "+cause, "16: "+symptom)
-		got := h.Intermittent(&explain.Answer{Findings: []explain.Finding{c.live}}, second(c.at), nil)
-		if leads := len(got) == 1 && got[0].Leads && got[0].Culprit.ID == "etl"; leads != c.leads {
-			t.Errorf("%s: %+v", name, got)
-		}
-	}
-}
-
-func TestWeakCauseDoesNotLead(t *testing.T) {
-	live := explain.Answer{Findings: []explain.Finding{finding("NETWORK broker:3 waits=link harm=orders")}}
-	for _, cause := range []string{"WRITES_WAIT broker:1 waits=link harm=orders", "NETWORK network:1-2 waits=link harm=orders"} {
-		var h History
-		play(&h, 1, "0:", "10: "+cause, "12: "+cause, "14: "+cause)
-		if got := h.Intermittent(&live, second(16), nil); len(got) > 0 && got[0].Leads {
-			t.Errorf("%+v", got)
-		}
-	}
-}
-
-func TestLeadingCauseIsAsSevereAsItsSymptom(t *testing.T) {
-	const cause = "OVERLOAD client:etl waits=link harm=orders"
+func TestEarlierCauseDoesNotOverruleTheDiagnosis(t *testing.T) {
+	const cause, next = "OVERLOAD client:etl waits=link harm=orders", "NETWORK broker:2 waits=link harm=orders"
 	var h History
-	play(&h, 1, "0:", "10: "+cause, "12: "+cause, "14: "+cause)
-	symptom := finding("NETWORK broker:2 waits=link harm=orders")
-	symptom.Severity = explain.Critical
-	got := h.Intermittent(&explain.Answer{Findings: []explain.Finding{symptom}}, second(16), nil)
-	if len(got) != 1 || got[0].Severity != explain.Critical {
+	now := play(&h, 1, "0:", "10: "+cause, "12: "+cause, "14: "+cause, "16: "+next)
+	if got := h.Intermittent(&explain.Answer{Findings: []explain.Finding{finding(next)}}, now, nil); got != nil {
 		t.Errorf("%+v", got)
 	}
-	unrelated := finding("GROUP_STALLED group:g")
-	unrelated.Severity, symptom.Severity = explain.Critical, explain.Warning
-	got = h.Intermittent(&explain.Answer{Findings: []explain.Finding{unrelated, symptom}}, second(16), nil)
-	if len(got) != 1 || got[0].Severity != explain.Warning {
-		t.Errorf("beside an unrelated fault: %+v", got)
+}
+
+func TestFindingsAreInTimeOrder(t *testing.T) {
+	var h History
+	now := play(&h, 1, "0:", "10: FLAPPING broker:2", "12: FOLLOWER_DISK_SLOW broker:2", "14: BROKER_FENCED broker:2",
+		"16: DISK_STALLED broker:2 critical", "18: DISK_STALLED broker:2 critical")
+	in := reportAt(&h, now).Incidents[0]
+	got := fmt.Sprint(in.Cause.Code)
+	for _, f := range in.OtherFindings {
+		got += " " + string(f.Code)
+	}
+	if got != "FOLLOWER_DISK_SLOW FLAPPING BROKER_FENCED DISK_STALLED" || in.Severity != explain.Critical {
+		t.Error(got, in.Severity)
 	}
 }

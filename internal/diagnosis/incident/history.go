@@ -80,7 +80,7 @@ type Record struct {
 	// Quiet is the longest recent time between two episodes.
 	Quiet time.Duration `json:"quiet,omitempty"`
 
-	Causes []Cause `json:"causes"` // the best first; never empty
+	Causes []Cause `json:"causes"` // see sortCauses; never empty
 
 	size int // of its JSON; 0 if unknown
 }

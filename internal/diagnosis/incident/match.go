@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// relatedWithin is how long after its end an incident resumes with another cause.
+	// relatedWithin is how long after its end an incident resumes with another view of its fault.
 	relatedWithin = time.Minute
 	// togetherWithin is the time within which the same fault of several nodes counts as one, such as the loss of a rack.
 	togetherWithin = 30 * time.Second
@@ -29,13 +29,14 @@ type matcher struct {
 	*History
 	now      time.Time
 	assigned map[int][]*explain.Finding // by index in Records
+	partial  bool                       // as in Observation
 	confirms bool                       // an earlier evaluation awaits its confirmation
 }
 
 // rules say whether a finding belongs to an incident that is not closed. Each is tried on all findings before the next,
 // so that a weak relation does not take an incident from the finding that continues it.
 var rules = []func(*matcher, int, *explain.Finding) bool{
-	(*matcher).sameCause, (*matcher).relatedCause, (*matcher).replacesCause,
+	(*matcher).sameCause, (*matcher).sameFault, (*matcher).relatedCause, (*matcher).replacesCause,
 }
 
 // assign returns the sightings in the order of the findings. It opens the incidents that they need.
@@ -46,7 +47,7 @@ func (h *History) assign(o *Observation) []sighting {
 			all = append(all, sighting{f, -1})
 		}
 	}
-	m := matcher{h, o.At, map[int][]*explain.Finding{}, h.awaitsConfirmation()}
+	m := matcher{h, o.At, map[int][]*explain.Finding{}, o.Partial, h.awaitsConfirmation()}
 	for _, rule := range rules {
 		for i := range all {
 			m.try(&all[i], rule)
@@ -65,7 +66,10 @@ func (h *History) assign(o *Observation) []sighting {
 // try prefers the newest incident.
 func (m *matcher) try(s *sighting, rule func(*matcher, int, *explain.Finding) bool) {
 	for i := len(m.Records) - 1; i >= 0 && s.record < 0; i-- {
-		if r := &m.Records[i]; r.Closed == 0 && !r.excludes(s.finding) && rule(m, i, s.finding) {
+		r := &m.Records[i]
+		// A node that is cut off finds its peers offline, which is no return of their faults.
+		over := r.Closed != 0 || m.partial && !r.End.IsZero() && !r.EndUnobserved && !r.Partial
+		if !over && !r.excludes(s.finding) && !m.isNextOutage(i, s.finding) && rule(m, i, s.finding) {
 			s.record, m.assigned[i] = i, append(m.assigned[i], s.finding)
 		}
 	}
@@ -83,6 +87,21 @@ func (r *Record) excludes(f *explain.Finding) bool {
 	}
 	slow := depthOf(f) == root && (isStall(f) || f.Cause != nil)
 	return slow && isDown(best)
+}
+
+// isNextOutage keeps the faults of other nodes out of an incident whose own nodes have returned.
+func (m *matcher) isNextOutage(i int, f *explain.Finding) bool {
+	r := &m.Records[i]
+	if len(r.Causes) == 0 || !isOutage(&r.Causes[0].Finding) || !isOutage(f) && depthOf(f) != root {
+		return false
+	}
+	return !r.concerns(f) && !slices.ContainsFunc(m.assigned[i], isOutage)
+}
+
+// concerns reports whether a finding is about the culprit of the incident's cause, or about a node that failed with it.
+func (r *Record) concerns(f *explain.Finding) bool {
+	return r.anyCause(func(c *explain.Finding) bool { return isOutage(c) && sharesCulprit(c, f) }) ||
+		sharesCulprit(&r.Causes[0].Finding, f)
 }
 
 func (m *matcher) joinOrOpen(s *sighting, o *Observation) {
@@ -118,40 +137,47 @@ func isStall(f *explain.Finding) bool {
 	return f.Code == explain.CodeBrokerPaused || f.Code == explain.CodeBrokerDegraded
 }
 
-// sameCause matches the code and the culprit. Only the best cause, if it is a root cause, resumes an incident much later.
+// sameCause matches the code and the culprit. Only the incident's cause reopens it, and much later only if it is a root cause.
 func (m *matcher) sameCause(i int, f *explain.Finding) bool {
 	r := &m.Records[i]
-	if best := &r.Causes[0].Finding; isLinkOutage(best) && isSilence(f) && f.Cause == nil && best.Culprit == f.Culprit {
-		return true // each outage of a link can begin with another code
-	}
 	c := r.causeOf(f)
-	return c != nil && (m.recent(c.Last) || r.End.IsZero() && c.Last.Equal(r.LastSeen) || c == &r.Causes[0] && depthOf(f) == root)
+	if c == &r.Causes[0] {
+		return m.recent(c.Last) || r.End.IsZero() || depthOf(f) == root
+	}
+	return c != nil && r.End.IsZero() && (m.recent(c.Last) || c.Last.Equal(r.LastSeen))
+}
+
+// sameFault reopens an incident with another view of its cause.
+func (m *matcher) sameFault(i int, f *explain.Finding) bool {
+	r := &m.Records[i]
+	cause := &r.Causes[0].Finding
+	switch {
+	case isLinkOutage(cause) && isSilence(f) && f.Cause == nil && cause.Culprit == f.Culprit:
+		return true // each outage of a link can begin with another code
+	case r.End.IsZero() || !m.recent(r.End):
+		return false
+	case depthOf(cause) != root || depthOf(f) != root: // a full resource delivers in bursts, and its symptoms name any broker
+		return r.concerns(f) || cause.Cause != nil && f.Cause != nil && sharesHarm(cause, f)
+	case cause.Code == explain.CodeOverload: // its backlog is another contributor
+		return f.Code == cause.Code
+	}
+	sameResource := cause.Cause != nil && f.Cause != nil && cause.Cause.Resource == f.Cause.Resource
+	return sharesCulprit(cause, f) && (sameResource || isStall(cause) && isStall(f) || isFailedStart(cause) && isFailedStart(f))
 }
 
 func (m *matcher) recent(t time.Time) bool { return m.now.Sub(t).Abs() <= relatedWithin }
 
-// succeeds reports whether an incident has no finding now, and one of its latest ones leads to f. That a broker was down
-// is no guess, so it is neither replaced by the fault of another culprit, nor resumed by one that follows its return.
+// succeeds reports whether an ongoing incident has no finding now, and one of its latest ones leads to f. That a broker was
+// down is no guess, so it neither replaces the fault of another culprit nor is replaced by one.
 func (m *matcher) succeeds(i int, f *explain.Finding, leads func(*explain.Finding) bool) bool {
 	r := &m.Records[i]
-	best := &r.Causes[0].Finding
-	if isDown(best) != isDown(f) && depthOf(best) == root && depthOf(f) == root && !(r.End.IsZero() && sharesCulprit(best, f)) {
+	cause := &r.Causes[0].Finding
+	if isDown(cause) != isDown(f) && depthOf(cause) == root && depthOf(f) == root && !sharesCulprit(cause, f) {
 		return false
 	}
-	if r.endedBefore(f) {
-		return false
-	}
-	return len(m.assigned[i]) == 0 && (r.End.IsZero() || m.recent(r.End)) && slices.ContainsFunc(r.Causes, func(c Cause) bool {
+	return len(m.assigned[i]) == 0 && r.End.IsZero() && slices.ContainsFunc(r.Causes, func(c Cause) bool {
 		return r.LastSeen.Sub(c.Last) <= relatedWithin && leads(&c.Finding)
 	})
-}
-
-// endedBefore reports whether a steady fault was seen to end, so that the root cause f of another culprit is the next fault.
-func (r *Record) endedBefore(f *explain.Finding) bool {
-	ended := !r.End.IsZero() && !r.EndUnobserved && r.LastSeen.Sub(r.Resumed) >= steadyAfter
-	best := &r.Causes[0].Finding
-	sameLoad := best.Code == explain.CodeOverload && f.Code == best.Code // its backlog is another contributor
-	return ended && depthOf(best) == root && depthOf(f) == root && !sharesCulprit(best, f) && !sameLoad
 }
 
 func isDown(f *explain.Finding) bool { return f.Code == explain.CodeBrokerDown }
@@ -165,7 +191,7 @@ func (m *matcher) relatedCause(i int, f *explain.Finding) bool {
 
 // replacesCause continues an incident whose causes have vanished at the moment when the finding appeared.
 func (m *matcher) replacesCause(i int, f *explain.Finding) bool {
-	return m.Records[i].End.IsZero() && m.succeeds(i, f, func(c *explain.Finding) bool {
+	return m.succeeds(i, f, func(c *explain.Finding) bool {
 		return c.Code == f.Code || ofNodes(c) && ofNodes(f)
 	})
 }

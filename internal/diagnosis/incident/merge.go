@@ -126,14 +126,22 @@ func (h *History) mergeRecord(r Record) {
 
 // isTwin reports whether two nodes have opened the incidents for one problem, as on both sides of a network partition.
 func (r *Record) isTwin(other Record) bool {
-	if r.Origin == other.Origin || r.Noticed.Sub(other.Noticed).Abs() > togetherWithin {
+	if r.Origin == other.Origin {
 		return false
+	} else if r.Noticed.Sub(other.Noticed).Abs() > togetherWithin {
+		return r.isRecoveryFrom(&other) || other.isRecoveryFrom(r)
 	}
 	return slices.ContainsFunc(r.Causes, func(c Cause) bool {
 		return other.causeByKey(c.Key) != nil || other.anyCause(func(f *explain.Finding) bool {
 			return sharesCulprit(f, &c.Finding) && (f.Code == explain.CodeNodeIsolated || c.Finding.Code == explain.CodeNodeIsolated)
 		})
 	})
+}
+
+// isRecoveryFrom matches the incident that a returning node opens for its own recovery, before it learns of its outage's.
+func (r *Record) isRecoveryFrom(outage *Record) bool {
+	cause := &r.Causes[0].Finding
+	return depthOf(cause) == consequence && outage.concerns(cause) && r.Noticed.Sub(outage.lastKnown()).Abs() <= takeoverMargin
 }
 
 // unite takes the identity of the earlier record, the state of the one that knows more, and the causes of both.

@@ -44,3 +44,13 @@ func TestNodeThatWasCutOffDoesNotReopenTheIncident(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestRecoveryThatTheReturningNodeSeesJoinsItsOutage(t *testing.T) {
+	var majority, returned History
+	play(&majority, 1, "0:", "10: "+unreachable, "50: "+unreachable, "52:")
+	play(&returned, 2, "51: BROKER_FENCED broker:2", "53:")
+	majority.Merge(returned.Clone())
+	if got := summary(reportAt(&majority, second(60))); got != "10-53 BROKER_UNREACHABLE 2" {
+		t.Error(got)
+	}
+}

@@ -34,7 +34,7 @@ type Incident struct {
 	// Episodes is above 1 if it came and went.
 	Episodes int            `json:"episodes"`
 	Harm     []explain.Harm `json:"harm"`
-	// Cause is the best finding, with the evidence of its worst moment. OtherFindings were part of the incident too.
+	// Cause is the first finding that follows from no other, with the evidence of its worst moment. OtherFindings are in time order.
 	Cause         explain.Finding   `json:"cause"`
 	OtherFindings []explain.Finding `json:"otherFindings,omitempty"`
 }
@@ -177,7 +177,7 @@ func (r *Report) Summarize() {
 type Current struct {
 	ID       string
 	Severity explain.Severity // of the latest sighting
-	Code     explain.Code     // of the best cause
+	Code     explain.Code     // of Incident.Cause
 }
 
 // Current returns the ongoing incidents, at most currentMax of them.
@@ -195,14 +195,9 @@ func (h *History) Current(now time.Time) (out []Current) {
 const stillValid = 10 * time.Second
 
 // Intermittent returns a finding for each ongoing incident that a diagnosis misses, because it fell between two episodes or
-// lacks a node's report. After a link's first outage, it returns a note. It also returns the cause of an open incident that
-// the diagnosis shows only by its symptoms.
+// lacks a node's report. After a link's first outage, it returns a note.
 func (h *History) Intermittent(a *explain.Answer, now time.Time, m *mask.Mask) (out []explain.Finding) {
 	for r := range h.credible {
-		if f, leads := r.leadingCause(a, now, m); leads {
-			out = append(out, f)
-			continue
-		}
 		shown := slices.ContainsFunc(a.Findings, func(f explain.Finding) bool {
 			related := func(c *explain.Finding) bool { return c.Code == f.Code || sharesCulprit(c, &f) || sharesHarm(c, &f) }
 			return isProblem(&f) && !isPast(&f) && r.anyCause(related)
@@ -237,40 +232,3 @@ func (h *History) Intermittent(a *explain.Answer, now time.Time, m *mask.Mask) (
 	}
 	return out
 }
-
-// leadingCause returns the saturated resource behind an open incident, if the diagnosis has a problem but has not found that cause.
-// Saturation delays reports and delivers in bursts, so a single diagnosis is less reliable than the incident's many.
-func (r *Record) leadingCause(a *explain.Answer, now time.Time, m *mask.Mask) (f explain.Finding, leads bool) {
-	c := &r.Causes[0]
-	// After an hour, no diagnosis has the traffic from before the incident.
-	unverifiable := a.Breakdown != nil && a.Breakdown.BeforeInIncident && c.Finding.Code == explain.CodeOverload
-	current := r.ongoing(now) && (now.Sub(c.Last).Abs() <= relatedWithin || unverifiable)
-	if a.Healthy || !current || c.Sightings < leadSightings || depthOf(&c.Finding) != root || !waitsForNode(&c.Finding) {
-		return f, false
-	}
-	f = c.masked(m)
-	related, critical := false, false
-	for i := range a.Findings {
-		live := &a.Findings[i]
-		measured := waitsForNode(live) && live.Cause != nil && (live.Cause.Contributor != nil || live.Code == explain.CodeCPUBusy)
-		// A broker that has become slower shows under several codes, and at first as one of its links.
-		same := sharesCulprit(live, &f) || f.Culprit.Kind == explain.OfNetwork
-		located := i == 0 && waitsForNode(live) && depthOf(live) == root && live.Culprit.Kind == explain.OfBroker &&
-			same && f.Code != explain.CodeOverload && f.Code != explain.CodeCPUBusy
-		if measured || located || live.Code == f.Code && live.Culprit == f.Culprit {
-			return f, false
-		}
-		follows := isProblem(live) && (waitsForNode(live) || depthOf(live) == unexplained || r.causeOf(live) != nil)
-		related, critical = related || follows, critical || follows && live.Severity == explain.Critical
-	}
-	f.Sentence = fmt.Sprintf("The cause of the open incident, last measured %s ago: %s",
-		explain.About(max(1, now.Sub(c.Last).Seconds())), f.Sentence)
-	f.Incident, f.Leads, f.Severity, f.ETASeconds = r.ID, true, explain.Warning, nil
-	if critical { // programs take the first finding for the most severe
-		f.Severity = explain.Critical
-	}
-	return f, related && c.Finding.Cause != nil && f.Code != explain.CodeWritesWait // which names the replica that was last
-}
-
-// leadSightings keeps a cause that was found only for a moment from leading.
-const leadSightings = 3

@@ -20,7 +20,8 @@ var (
 	// consequences follow from another fault, or from its repair.
 	consequences = []explain.Code{explain.CodeCatchingUp, explain.CodeBrokerStarting, explain.CodeBrokerStopping,
 		explain.CodeBrokerProbation, explain.CodeBrokerFenced, explain.CodeNodeNotReady, explain.CodeReplicasBehind,
-		explain.CodeFlapping, explain.CodeNodeIsolated, explain.CodeControllerSlow, explain.CodeFallsBehind}
+		explain.CodeFlapping, explain.CodeNodeIsolated, explain.CodeControllerSlow, explain.CodeFallsBehind,
+		explain.CodeThrottled}
 	// neverIntermittent interrupt the count of flaps. CRASH_LOOP reports the restarts that were not planned, and the advice
 	// for a replica that has since been repaired could lose records.
 	neverIntermittent = []explain.Code{explain.CodeBrokerDown, explain.CodeBrokerStopping, explain.CodeBrokerStarting,
@@ -73,6 +74,11 @@ func isLinkOutage(f *explain.Finding) bool {
 	return f.Code == explain.CodeBrokerUnreachable || f.Code == explain.CodeNetwork && f.Cause == nil
 }
 
+// isOutage matches nodes that do not respond. Unlike the cause of a delay, that is observed and not inferred.
+func isOutage(f *explain.Finding) bool {
+	return isDown(f) || f.Cause == nil && isSilence(f) || f.Code == explain.CodeRackOffline || f.Code == explain.CodeControllerAway
+}
+
 // isThrottle matches what a replication throttle holds back: followers, reassignments and writes.
 func isThrottle(f *explain.Finding) bool {
 	return f.Code == explain.CodeThrottled || f.Cause != nil && f.Cause.Resource == explain.OnThrottle
@@ -95,7 +101,11 @@ func depthOf(f *explain.Finding) depth {
 	switch {
 	case f.Code == explain.CodeUnexplainedHarm, f.Cause != nil && f.Cause.Kind == explain.UnknownCause:
 		return unexplained
-	case f.SymptomOf != "" || f.Culprit.Kind == explain.OfCluster || slices.Contains(consequences, f.Code):
+	case f.SymptomOf != "", f.Cause == nil && f.Culprit.Kind == explain.OfCluster:
+		return consequence
+	case f.Code == explain.CodeReplicasBehind && f.Cause != nil: // it names what the replicas wait for
+		return root
+	case slices.Contains(consequences, f.Code):
 		return consequence
 	}
 	return root
