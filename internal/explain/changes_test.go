@@ -63,7 +63,8 @@ func TestRestartOfADedicatedControllerNamesItsRole(t *testing.T) {
 		e.Nodes[id].Changes = []report.OwnChange{{Kind: report.Reconfigured, Names: []string{"listeners"}, Ago: 30}}
 	}
 	a := Explain(e, Scope{})
-	if got := fmt.Sprint(a.OtherChanges); !strings.Contains(got, "controller 12 restarted") || !strings.Contains(got, "broker 2 restarted") {
+	got := fmt.Sprint(a.OtherChanges)
+	if !strings.Contains(got, "controller 12 restarted") || !strings.Contains(got, "broker 2 restarted") {
 		t.Errorf("%s %q", a.Sentence, a.OtherChanges)
 	}
 }

@@ -141,7 +141,8 @@ func (q *inquiry) overloadFinding(load breakdown.Conclusion, resource Resource, 
 	rise := fmt.Sprintf("%s is %s, up from %s", resource, perSecond(load.Now), perSecond(load.Before))
 	f.Sentence = fmt.Sprintf("Broker %s is likely overloaded: the load on its %s", q.brokerLabel(load.Broker), rise)
 	if len(f.waitsForNodes) > 1 {
-		f.Sentence = fmt.Sprintf("B%s are likely overloaded: the load on broker %d's %s", nodeList("roker", f.waitsForNodes), load.Broker, rise)
+		f.Sentence = fmt.Sprintf("B%s are likely overloaded: the load on broker %d's %s",
+			nodeList("roker", f.waitsForNodes), load.Broker, rise)
 	}
 	f.Evidence = map[string]any{"bytesPerSecond": int64(load.Now), "bytesPerSecondBefore": int64(load.Before), "waitsFor": resource,
 		"nodes": f.waitsForNodes}

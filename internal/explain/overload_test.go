@@ -55,7 +55,8 @@ func TestOverloadStaysTheCause(t *testing.T) {
 			stopped(e)
 			e.Nodes[1].Blocked = []report.BlockedRebalance{{Group: "g", Client: "c", Seconds: 40, SilentSeconds: 40, SessionSeconds: 45}}
 		}, producer},
-		"the load has fallen": {func(e *Evidence) { stopped(e); e.holdsOverload(300); e.roundTrips(0.3, 0.3, 0.3) }, "REPLICAS_BEHIND broker 3"},
+		"the load has fallen": {func(e *Evidence) { stopped(e); e.holdsOverload(300); e.roundTrips(0.3, 0.3, 0.3) },
+			"REPLICAS_BEHIND broker 3"},
 		"another broker's disk": {func(e *Evidence) { e.copiesTo(3, 300, 400, replicastate.CauseSlowDiskFollower) },
 			"FOLLOWER_DISK_SLOW broker 3: capacity disk"},
 		"the link is fast again": {func(e *Evidence) { stopped(e); e.roundTrips(0.3, 0.3, 0.3) }, "REPLICAS_BEHIND broker 3"},

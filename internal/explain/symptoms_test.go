@@ -405,7 +405,8 @@ func TestConfigurationAndIdentity(t *testing.T) {
 			"=3"},
 		{"the same with a consumer", func(e *Evidence) {
 			offsets(e)
-			e.fails(1, "FindCoordinator", "COORDINATOR_NOT_AVAILABLE", "g", 2).Cause = report.Cause{Kind: report.NoCoordinator, Topic: offsetsTopic}
+			e.fails(1, "FindCoordinator", "COORDINATOR_NOT_AVAILABLE", "g", 2).Cause = report.Cause{Kind: report.NoCoordinator,
+				Topic: offsetsTopic}
 		}, "COORDINATOR_UNAVAILABLE setting offsets.topic.replication.factor critical", "consumer groups do not work"},
 	})
 }

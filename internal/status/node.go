@@ -199,7 +199,7 @@ func (c *Collector) scanLeaders(b *BrokerParts, out *report.Node) map[string]top
 		if !slices.ContainsFunc(m.Followers, func(f partition.FollowerMeasures) bool { return !well(f) }) {
 			continue
 		}
-		if b := behind(p, out.At); len(b.Followers) > 0 {
+		if b := behind(p, time.Now()); len(b.Followers) > 0 {
 			out.Behind = append(out.Behind, b)
 		}
 	}

@@ -64,7 +64,7 @@ func TestStalledFollowerIsNoOverload(t *testing.T) {
 				held := h.Network.Hold(h.Nodes[2].Host, isReplicaFetch)
 				for h.Pass(4 * time.Second); time.Since(o.start) < time.Minute; h.Pass(3 * time.Second) {
 					list := h.problems(h.Nodes[0])
-					if len(list) != 1 || list[0].Code != explain.CodeReplicasBehind || list[0].Culprit.ID != "3" {
+					if len(list) != 1 || list[0].Code != explain.CodeReplicasBehind || list[0].Culprit.ID != "3" || list[0].Cause == nil {
 						t.Fatalf("after %v: %+v", time.Since(o.start), list)
 					}
 				}

@@ -24,7 +24,8 @@ type Cause struct {
 	First     time.Time       `json:"first"`
 	Last      time.Time       `json:"last"`
 	Sightings int             `json:"sightings"`
-	// PartialSince is set if only partial evaluations have seen it. It is the start of their latest unbroken series.
+	// PartialSince is set if only partial evaluations, or the first after them, have seen it. It is
+	// the start of their latest unbroken series.
 	PartialSince time.Time `json:"partialSince,omitzero"`
 }
 
@@ -45,9 +46,9 @@ func (r *Record) hasCode(code explain.Code) bool {
 	return r.anyCause(func(f *explain.Finding) bool { return f.Code == code })
 }
 
-// addCause counts a sighting at LastSeen, and reports whether the incident has gained a cause. previous is the time
-// of the evaluation before o.
-func (r *Record) addCause(f *explain.Finding, o *Observation, previous time.Time) bool {
+// addCause counts a sighting at LastSeen, and reports whether the incident has gained a cause. previous describes
+// the evaluation before o.
+func (r *Record) addCause(f *explain.Finding, o *Observation, previous *Progress) bool {
 	if slices.Contains(neverIntermittent, f.Code) {
 		r.Flaps, r.Quiet = 0, 0
 	}
@@ -58,9 +59,9 @@ func (r *Record) addCause(f *explain.Finding, o *Observation, previous time.Time
 		c = &r.Causes[len(r.Causes)-1]
 	}
 	switch {
-	case !o.Partial:
+	case !o.Partial && !previous.Partial: // a node that was cut off has the reports sooner than the metadata
 		c.PartialSince = time.Time{}
-	case isNew || !c.PartialSince.IsZero() && c.Last.Before(previous):
+	case isNew || !c.PartialSince.IsZero() && c.Last.Before(previous.Latest):
 		c.PartialSince = r.LastSeen
 	}
 	c.Sightings, c.Last = c.Sightings+1, r.LastSeen

@@ -126,7 +126,7 @@ func (h *History) Observe(o Observation) (changed bool) {
 		if r.Born == h.Round && len(r.Causes) == 0 {
 			h.setStart(r, s.finding, continuous)
 		}
-		changed = r.addCause(s.finding, &o, h.Latest) || changed
+		changed = r.addCause(s.finding, &o, &h.Progress) || changed
 	}
 	for i := range h.Records {
 		if r := &h.Records[i]; !seen[r.ID] && r.End.IsZero() {

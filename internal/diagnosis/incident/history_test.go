@@ -172,7 +172,8 @@ func TestStories(t *testing.T) {
 			"90: WRITES_WAIT broker:2 critical of=OVERLOAD, OVERLOAD topic:t"}, "10- OVERLOAD t"},
 		"the recovery is not the cause": {[]string{"10: " + down2, "12: CATCHING_UP broker:2", "14: CATCHING_UP broker:2", "16:"},
 			"10-16 BROKER_DOWN 2"},
-		"a bad certificate after a restart continues the incident": {[]string{"10: " + down2 + " critical", "12: " + down2, "14: " + refuses,
+		"a bad certificate after a restart continues the incident": {[]string{
+			"10: " + down2 + " critical", "12: " + down2, "14: " + refuses,
 			"16: " + refuses + ", CERTIFICATE_EXPIRED broker:2", "18: " + refuses, "20: " + down2, "22:"}, "10-22 BROKER_DOWN 2"},
 		"one failed handshake is not the cause": {[]string{"10: " + down2, "12: " + refuses, "14:"}, "10-14 BROKER_DOWN 2"},
 		"a slow restart is not the cause":       {[]string{"10: " + down2, "12: " + disk2, "14: " + disk2, "16:"}, "10-16 BROKER_DOWN 2"},

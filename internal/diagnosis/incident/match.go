@@ -69,7 +69,8 @@ func (m *matcher) try(s *sighting, rule func(*matcher, int, *explain.Finding) bo
 		r := &m.Records[i]
 		// A node that is cut off finds its peers offline, which is no return of their faults.
 		over := r.Closed != 0 || m.partial && !r.End.IsZero() && !r.EndUnobserved && !r.Partial
-		if !over && !r.excludes(s.finding) && !m.isNextOutage(i, s.finding) && rule(m, i, s.finding) {
+		refuted := len(r.Causes) > 0 && !slices.ContainsFunc(r.Causes, func(c Cause) bool { return !m.refutes(c) })
+		if !over && !refuted && !r.excludes(s.finding) && !m.isNextOutage(i, s.finding) && rule(m, i, s.finding) {
 			s.record, m.assigned[i] = i, append(m.assigned[i], s.finding)
 		}
 	}
