@@ -106,12 +106,25 @@ func compareImpact(a, b *explain.Finding) int {
 }
 
 // sortCauses keeps the findings in time order, except that the first of those that explain the most is at the front, where
-// every release looks for the incident's cause. Beyond causesMax, it drops the latest.
+// every release looks for the incident's cause. Beyond causesMax, it drops the least severe of the others, the latest first.
 func (r *Record) sortCauses() {
 	slices.SortStableFunc(r.Causes, func(a, b Cause) int { return a.First.Compare(b.First) })
 	cause := slices.MaxFunc(r.Causes, func(a, b Cause) int { return cmp.Compare(depthOf(&a.Finding), depthOf(&b.Finding)) })
 	others := slices.DeleteFunc(r.Causes, func(c Cause) bool { return c.Key == cause.Key })
-	r.Causes = slices.Insert(others[:min(len(others), causesMax-1)], 0, cause)
+	for len(others) >= causesMax {
+		least := 0
+		for i, c := range others {
+			if compareSeverity(c, others[least]) <= 0 {
+				least = i
+			}
+		}
+		others = slices.Delete(others, least, least+1)
+	}
+	r.Causes = slices.Insert(others, 0, cause)
+}
+
+func compareSeverity(a, b Cause) int {
+	return severityRank(a.Finding.Severity) - severityRank(b.Finding.Severity)
 }
 
 // recurringCause is the first cause of the last two episodes.
@@ -124,7 +137,5 @@ func (r *Record) recurringCause() *Cause {
 }
 
 func (r *Record) worstSeverity() explain.Severity {
-	return slices.MaxFunc(r.Causes, func(a, b Cause) int {
-		return severityRank(a.Finding.Severity) - severityRank(b.Finding.Severity)
-	}).Finding.Severity
+	return slices.MaxFunc(r.Causes, compareSeverity).Finding.Severity
 }

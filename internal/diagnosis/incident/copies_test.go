@@ -274,3 +274,15 @@ func TestRackThatIsCutOffDoesNotBlameTheOthers(t *testing.T) {
 		}
 	}
 }
+
+// 0.7 stored the cause that it ranked highest at the front, even if another came first.
+func TestMergeKeepsTheCauseOfAStoredIncident(t *testing.T) {
+	var h History
+	now := play(&h, 1, "0:", "10: FOLLOWER_DISK_SLOW broker:2", "12: FOLLOWER_DISK_SLOW broker:3", "14:", "400:")
+	causes := h.Records[0].Causes
+	causes[0], causes[1] = causes[1], causes[0]
+	h.Merge(h.Clone())
+	if got := summary(reportAt(&h, now)); got != "10-14 FOLLOWER_DISK_SLOW 3" {
+		t.Error(got)
+	}
+}

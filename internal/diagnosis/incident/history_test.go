@@ -127,6 +127,18 @@ func TestStories(t *testing.T) {
 			"10-20 BROKER_DOWN 3; 40- BROKER_DOWN 2"},
 		"so it is while the first broker catches up": {[]string{"10: BROKER_DOWN broker:3 harm=",
 			"20: CATCHING_UP broker:3 harm=, " + down2 + " harm=", "22: " + down2}, "10-22 BROKER_DOWN 3; 20- BROKER_DOWN 2"},
+		"an unexplained finding reopens no outage": {[]string{"10: BROKER_DOWN broker:3 harm=", "20:",
+			"40: REPLICAS_BEHIND broker:3 unknown harm=", "50: REPLICAS_BEHIND broker:3 waits=timer harm="},
+			"10-20 BROKER_DOWN 3; 40- REPLICAS_BEHIND 3"},
+		"the broker's recovery reopens its outage": {[]string{"10: " + down2, "20:", "24: CATCHING_UP broker:2", "26:"},
+			"10-26 BROKER_DOWN 2 x2"},
+		"the next follower's stall is another incident": {[]string{"10: REPLICAS_BEHIND broker:3 waits=timer harm=", "20:",
+			"40: REPLICAS_BEHIND broker:2 unknown harm=", "50: REPLICAS_BEHIND broker:2 waits=timer harm="},
+			"10-20 REPLICAS_BEHIND 3; 40- REPLICAS_BEHIND 2"},
+		"so it is if the first stall stayed unexplained": {[]string{"10: WRITES_WAIT broker:3 unknown harm=", "14:",
+			"40: WRITES_WAIT broker:2 unknown harm="}, "10-14 WRITES_WAIT 3; 40- WRITES_WAIT 2"},
+		"the next burst of an overload may name any broker": {[]string{"10: OVERLOAD broker:3 waits=link harm=", "20:",
+			"40: WRITES_WAIT broker:2 unknown harm="}, "10- OVERLOAD 3 x2"},
 		"a shared symptom reopens nothing": {[]string{"10: BROKER_DOWN broker:3, CLIENT_ERRORS cluster:unknown unknown", "20:",
 			"40: CLIENT_ERRORS cluster:unknown unknown", "42: " + down2}, "10-20 BROKER_DOWN 3; 40- BROKER_DOWN 2"},
 		"a node that is cut off reopens nothing": {[]string{"10: " + down2, "20:", "partial 40: " + down2},
@@ -407,5 +419,19 @@ func TestIncidentHoldsItsCauseUntilItEnds(t *testing.T) {
 	play(&h, 1, "100: OVERLOAD topic:t", "110:")
 	if h.Held(second(120))[0].Ended || !h.Held(second(200))[0].Ended {
 		t.Error("want the cause only shortly after the end")
+	}
+}
+
+func TestFullIncidentEvictsItsLeastSevereFinding(t *testing.T) {
+	var h History
+	play(&h, 1, "0:", "10: FOLLOWER_DISK_SLOW broker:1 note harm=t", "12: WRITES_WAIT broker:2 harm=t",
+		"14: WRITES_WAIT broker:3 note harm=t", "16: WRITES_WAIT broker:4 harm=t", "18: WRITES_WAIT broker:5 harm=t",
+		"20: WRITES_WAIT broker:6 harm=t", "22: WRITES_WAIT broker:7 critical harm=t", "24: WRITES_WAIT broker:8 harm=t")
+	var kept []string
+	for _, c := range h.Records[0].Causes {
+		kept = append(kept, c.Finding.Culprit.ID)
+	}
+	if got := strings.Join(kept, " "); len(h.Records) != 1 || got != "1 2 4 5 6 7" {
+		t.Errorf("%d incidents, and the first has the findings of brokers %s", len(h.Records), got)
 	}
 }

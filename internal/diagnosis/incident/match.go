@@ -157,8 +157,13 @@ func (m *matcher) sameFault(i int, f *explain.Finding) bool {
 		return true // each outage of a link can begin with another code
 	case r.End.IsZero() || !m.recent(r.End):
 		return false
-	case depthOf(cause) != root || depthOf(f) != root: // a full resource delivers in bursts, and its symptoms name any broker
-		return r.concerns(f) || cause.Cause != nil && f.Cause != nil && sharesHarm(cause, f)
+	case isOutage(cause) && depthOf(f) == unexplained: // the next fault of that broker begins like this too
+		return false
+	case depthOf(cause) != root || depthOf(f) != root:
+		// A full resource delivers in bursts, and its symptoms name any broker. All delays of writes are the same harm, so
+		// that does not identify the fault of one broker.
+		anyBroker := cause.Code == explain.CodeOverload || cause.Culprit.Kind != explain.OfBroker
+		return r.concerns(f) || anyBroker && cause.Cause != nil && f.Cause != nil && sharesHarm(cause, f)
 	case cause.Code == explain.CodeOverload: // its backlog is another contributor
 		return f.Code == cause.Code
 	}

@@ -158,16 +158,21 @@ func (h *History) unite(own, other Record) Record {
 		out.ID, out.Origin, out.Born, out.Noticed = rest.ID, rest.Origin, rest.Born, rest.Noticed
 		out.Start, out.StartUnobserved = rest.Start, rest.StartUnobserved
 	}
+	gained := false
 	for _, c := range rest.Causes {
 		if known := out.causeByKey(c.Key); known == nil {
-			out.Causes = append(out.Causes, c)
+			out.Causes, gained = append(out.Causes, c), true
 		} else if c.supersedes(known) {
+			gained = gained || depthOf(&c.Finding) != depthOf(&known.Finding)
 			*known = c
 		}
 	}
 	out.Partial = own.Partial && other.Partial
+	cause := out.Causes[0].Key
 	h.dropRefuted(&out)
-	out.sortCauses()
+	if gained || out.Causes[0].Key != cause { // 0.7 stored another order, and its incidents must keep their cause
+		out.sortCauses()
+	}
 	if out.Closed != 0 && other.Closed == 0 {
 		out.Closed = h.Round + 1 // the other node has missed that, so Recent must repeat it
 	}
