@@ -79,7 +79,7 @@ func (a *Answer) AddDials(dials []Dial, from DialOrigin) {
 		}
 	}
 	a.Dials = dials
-	found, listeners := len(a.Findings), []string(nil)
+	var listeners []string
 	for _, d := range dials {
 		listeners = addOnce(listeners, d.Listener)
 	}
@@ -117,9 +117,7 @@ func (a *Answer) AddDials(dials []Dial, from DialOrigin) {
 			a.Findings, a.Healthy = append(a.Findings, f.render()), a.Healthy && elsewhere
 		}
 	}
-	if len(a.Findings) > found { // otherwise the cause of an open incident keeps its place
-		slices.SortStableFunc(a.Findings, func(x, y Finding) int { return cmp.Compare(x.rank(), y.rank()) })
-	}
+	slices.SortStableFunc(a.Findings, func(x, y Finding) int { return cmp.Compare(x.rank(), y.rank()) })
 	if headline, found := headlineOf(a.Findings); found {
 		a.Sentence = headline
 	}

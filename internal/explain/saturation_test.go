@@ -142,13 +142,6 @@ func TestGroupStallsBehindBlockedRequests(t *testing.T) {
 	}
 }
 
-func TestDialsKeepTheIncidentsCauseFirst(t *testing.T) {
-	a := Answer{Findings: []Finding{{Code: CodeOverload, Severity: Warning, Incident: "i"}, {Code: CodeNetwork, Severity: Critical}}}
-	if a.AddDials(nil, DialOrigin{}); a.Findings[0].Code != CodeOverload {
-		t.Error(lines(a.Findings))
-	}
-}
-
 // Broker 3 runs but has not reported, so its own CPU is unknown.
 func TestStarvedWitnessBlamesNoNetwork(t *testing.T) {
 	fails := func(step report.Step) func(*Evidence) {

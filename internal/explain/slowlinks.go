@@ -112,7 +112,7 @@ func checkSlowLinks(q *inquiry) {
 	if len(slow) > 0 { // a single leader's waits do not show which end is slow
 		slow = append(slow, slices.DeleteFunc(slices.Clone(q.allLinks), func(l report.Link) bool { return !hasLongRoundTrip(l) })...)
 	}
-	// A proxy or fair queueing hides a slow link from the table's round trips. Only then do the waits alone decide.
+	// A proxy or fair queueing hides a slow link from the table's round trips. Only then do the waits decide; see explainWaiting.
 	groups := groupLinks(slow, q.resources.Outliers()...)
 	for _, g := range groups {
 		witnessed := len(q.resources.SlowLinks()) == 0 && !containsAny(g.peers, q.unobserved())

@@ -266,8 +266,14 @@ func TestWitnesses(t *testing.T) {
 		{"one late probe", func(e *Evidence) {
 			e.link(2, 3, "", func(l *report.Link) { l.Contact, l.FailingMs = report.Paused, 600 })
 		}, "", ""},
-		{"a slow network at one broker", func(e *Evidence) { e.waits(3, 1, "return"); e.waits(1, 3, "return"); e.waits(2, 3, "return") },
-			"NETWORK broker 3 warning", "is likely slow"},
+		{"a slow network at one broker", func(e *Evidence) { // behind a proxy, so only the writes show it
+			e.waits(3, 1, "return")
+			e.waits(1, 3, "return")
+			e.waits(2, 3, "return")
+			e.roundTrips(0.3, 0.3, 0.3)
+			e.carries(1, 300, 300)
+			e.Nodes[1].Activity[0].Replicas = []report.ReplicaWait{{Replica: 3, Share: 1, NetworkMs: 400}}
+		}, "NETWORK broker 3 warning", "is likely slow"},
 		{"an isolated node", func(e *Evidence) {
 			e.stopsFetching(1, 2, 3)
 			e.link(1, anyNode, "", cut)

@@ -39,6 +39,9 @@ func contradiction(a Answer) string {
 	}
 	named := f.About.Nodes
 	switch {
+	case f.Code == CodeNetwork && f.Cause.Resource == OnLink && len(named) == 1 && len(slow) == 0 && !table.HasLongPath(named[0]) &&
+		!a.Breakdown.ShowsOnlyTransit(brokers, brokers):
+		return "a broker's network is blamed, but no link is slow"
 	case f.Cause.Kind == BySetting && f.Culprit.Kind == OfSetting && len(slow) > 0:
 		return "a setting is blamed for a resource that is slow"
 	case f.Cause.Kind != LessCapacity || len(named) == 0:
@@ -62,6 +65,7 @@ func TestContradictionsAreDetected(t *testing.T) {
 		"another disk is slow": {Finding{Cause: disk, About: two}, []model.BrokerID{1}},
 		"a setting": {Finding{Cause: &Cause{Kind: BySetting, Resource: OnDisk}, Culprit: Culprit{Kind: OfSetting}, About: two},
 			[]model.BrokerID{2}},
+		"no link is slow": {Finding{Code: CodeNetwork, Cause: &Cause{Kind: UnknownCause, Resource: OnLink}, About: two}, nil},
 		"nothing is slow": {Finding{Code: CodeOverload, Cause: disk, Baselines: []Baseline{{Broker: 2, Resource: OnDisk, After: 9}}}, nil},
 	} {
 		e := observedCluster()

@@ -227,17 +227,19 @@ func (q *inquiry) explainWaiting(f *draft) {
 	own, leaders := q.ends(f)
 	settings := q.settingsOnPath(f)
 	load := q.table.Conclude(brokers, f.Cause.Resource == OnDisk)
+	cleared := !isSlow && q.resources.ClearsNetwork(slices.Concat(own, leaders)...)
+	// Delays alone have located it. The table must show a slow link, long round trips or the time in transit.
+	unconfirmed := f.Code == CodeNetwork && q.isLocated(f) && !q.isolated && !measured && !q.resources.HasLongPath(f.Culprit.Nodes[0])
 	switch {
 	// The resource of slow requests is only a guess, and checkLinkLimits measures whether a setting limits a link.
 	case len(settings) > 0 && !isSlow && f.Code != CodeRequestsSlow && f.Cause.Resource != OnLink:
 		f.waitsForNodes, f.Culprit, f.Cause.Kind, f.Never = brokers, named(OfSetting, settings[0].name), BySetting, true
 		f.Advice, f.Command = "These settings are the likely cause, so restore their defaults. For one in a broker's configuration "+
 			"file, that needs a restart.", ""
-	case !isSlow && f.Cause.Resource == OnLink && q.resources.ClearsNetwork(slices.Concat(own, leaders)...) &&
-		!q.table.ShowsOnlyTransit(leaders, own):
+	case f.Cause.Resource == OnLink && (cleared || unconfirmed) && !q.table.ShowsOnlyTransit(leaders, own):
 		f.dropClaim("")
 		f.waitsForNodes, f.Culprit, f.Cause = brokers, named(OfCluster, "unknown"), Cause{Kind: UnknownCause}
-		f.amend("the cause is unclear: probes find the network between these brokers fast")
+		f.amend("the cause is unclear: probes find no slow link between these brokers")
 		f.Advice, f.Command = "Compare the write times, resources and traffic in the breakdown (tidemark explain --details).", ""
 	case q.isolated && f.Code == CodeNetwork: // its own paths do not show which end is slow
 		f.Cause.Kind = UnknownCause

@@ -157,7 +157,12 @@ func TestCauseOfWaiting(t *testing.T) {
 		{"the load has risen, and probes find no slow link", func(e *Evidence) {
 			overloaded(flow(report.Produced, "t", 0, 600))(e)
 			e.roundTrips(0, 0, 0)
-		}, "NETWORK broker 1: unknown link", none},
+		}, "WRITES_WAIT cluster unknown: unknown ", none},
+		{"only the followers' delays point to the link", func(e *Evidence) {
+			e.slowLinkOfLeader()
+			e.carries(1, 300, 300, steady)
+			e.roundTrips(0.3, 0.3, 0.3)
+		}, "WRITES_WAIT cluster unknown: unknown ", none},
 		{"another broker's load does not excuse a slow follower", func(e *Evidence) {
 			e.waits(1, 3, "append")
 			e.carries(1, 300, 900, steady)
@@ -279,7 +284,7 @@ func TestSideEffectsFollowTheirCause(t *testing.T) {
 			e.Nodes[2].SlowGroups = []report.SlowGroup{{Group: "g", Topic: "t", Lag: 9000, Consumed: 100, Produced: 400}}
 		}, "RETENTION_OVERTAKES, GROUP_FALLS_BEHIND"},
 		"it cannot stall a group everywhere": {func(e *Evidence) { e.slowLinkOfLeader(); e.roundTrips(0, 0, 0); e.stallsOn(3) },
-			"NETWORK, GROUP_STALLED"},
+			"WRITES_WAIT, GROUP_STALLED"},
 		"it can stall its own partition": {func(e *Evidence) { e.slowLinkOfLeader(); e.stallsOn(1) }, "NETWORK"},
 	} {
 		e := observedCluster()

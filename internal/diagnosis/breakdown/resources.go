@@ -276,6 +276,11 @@ func (r Resources) Outliers() []model.BrokerID {
 	return slow
 }
 
+// HasLongPath reports whether the round trips between a node and any peer are long, because of distance or delays.
+func (r Resources) HasLongPath(id model.BrokerID) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.Row(id).paths)), func(p *path) bool { return p.rttMs >= promptMs })
+}
+
 // EquallyDistant reports whether a node has a long way to its peers, and another node about as long a way.
 func (r Resources) EquallyDistant(id model.BrokerID) bool {
 	own := r.Row(id).RoundTripMs
