@@ -13,7 +13,7 @@ const (
 	Unknown Library = iota
 	Java
 	Librdkafka // from 2.10, which drops a broker that Metadata omits
-	FranzGo    // from 1.22, which does not pause a partition after a timed-out batch
+	FranzGo    // from 1.22, whose reaction to a fetch session error is tested
 )
 
 // Identify interprets the software name and version of an ApiVersions request (KIP-511).

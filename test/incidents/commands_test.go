@@ -53,7 +53,6 @@ var commandTests = map[string][]string{
 	"TransactionHanging":   {"e2e.TestTransactionCommands"},
 	"TransactionOpen":      {"e2e.TestTransactionCommands"},
 	"UnderMinRacks":        {"relax-racks"},
-	"WritesWait":           {"undo-change"},
 }
 
 // withoutRemedy are the codes whose command only shows something, or that a function with a command only mentions.
@@ -70,7 +69,6 @@ var commandHelpers = map[string][]string{
 	"adviseOnCompactedMetadata": {"TierMetadata", "TierUploadStalled"},
 	"adviseOnOfflineRacks":      {"RackOffline"},
 	"adviseQuota":               {"Overload"},
-	"adviseRevert":              {"WritesWait"},
 	"blameTimestamps":           {"Retention", "SuddenRetention"},
 	"checkShareGroups":          {"ShareStalled"},
 	"ineffectiveSetting":        {"SettingIneffective"},

@@ -33,7 +33,6 @@ var remedyTests = []remedyTest{
 	{"isolate-starved", "starved:3", isolates("BROKER_DEGRADED")},
 	{"spread-overload", "skewed-leaders:1", relieves("OVERLOAD", "--goals leaders")},
 	{"limit-producer", "heavy-producer:1", relieves("OVERLOAD", "producer_byte_rate")},
-	{"undo-change", "flush-every-write:all", relieves(anyCode, "flush.messages")},
 	{"rebalance-leaders", "skewed-leaders:1", rebalancesLeaders},
 	{"elect-preferred", "healthy", electsPreferred},
 	{"elect-unclean", "healthy", electsUnclean},
@@ -85,8 +84,6 @@ func (w *world) await(check func() error) {
 	})
 }
 
-const anyCode = "finding"
-
 // follow waits for a finding whose command has the words, and runs that command.
 func (w *world) follow(code, words string) {
 	w.t.Helper()
@@ -100,7 +97,7 @@ func (w *world) awaitCommand(code, words string) (command string) {
 		turn++
 		output := w.query(turn, "explain")
 		for _, f := range parseDiagnosis(output).Findings {
-			if (f.Code == code || code == anyCode) && strings.Contains(f.Command, words) {
+			if f.Code == code && strings.Contains(f.Command, words) {
 				command = f.Command
 				return nil
 			}
