@@ -3,8 +3,12 @@ package cli
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/test/wait"
 )
 
 // consume skips aborted records by default, and fails if an open transaction makes its output incomplete.
@@ -48,6 +52,9 @@ func TestConsumeReadsCommitted(t *testing.T) {
 		{"", "first\n", 1},
 		{"--offset 4", "", 1},
 		{"--offset 5", "", 0},
+		{"--last 0", "", 0},
+		{"--group at-end", "", 0},
+		{"--group bounded --offset 4", "", 1},
 		{"-n 1", "first\n", 0},
 		{"--isolation-level read_uncommitted", "first\naborted\nopen\nlast\n", 0},
 	} {
@@ -58,6 +65,20 @@ func TestConsumeReadsCommitted(t *testing.T) {
 	}
 	says(t, &follower.errs, hidden)
 	follower.interrupt(t)
+	member := n.startClient(nil, "consume", "ledger", "--group", "following", "--offset", "4")
+	for _, group := range []string{"bounded", "following"} {
+		var at int64
+		wait.Until(t, time.Minute, "the start offset of group "+group, func() bool {
+			offsets, _ := kadm.NewClient(cl).FetchOffsets(t.Context(), group)
+			o, ok := offsets.Lookup("ledger", 0)
+			at = o.At
+			return ok && at >= 0
+		})
+		if at != 4 {
+			t.Errorf("group %s starts at offset %d, want 4", group, at)
+		}
+	}
+	member.interrupt(t)
 
 	must(cl.EndTransaction(t.Context(), kgo.TryCommit))
 	if got := n.must(t, "", "consume", "ledger", "--exit"); got != "first\nopen\nlast\n" {

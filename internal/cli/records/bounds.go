@@ -48,7 +48,7 @@ func findBounds(ctx context.Context, progress io.Writer, cl *kgo.Client, topic s
 	e.assignment.partitions, e.assignment.uncommitted = map[int32]bool{}, map[int32]int64{}
 	var end map[int32]int64
 	err := e.await(ctx, func(ctx context.Context) (err error) {
-		if f.exit && f.committed() {
+		if f.exit && f.committed() && f.requestsRecords() {
 			end, e.hidden, err = f.stableOffsets(ctx, e.adm, topic)
 		} else {
 			end, err = f.endOffsets(ctx, e.adm, topic)
@@ -64,6 +64,11 @@ func findBounds(ctx context.Context, progress io.Writer, cl *kgo.Client, topic s
 		}
 	}
 	return e, e.await(ctx, e.begin)
+}
+
+// requestsRecords reports whether the start position can be before the end.
+func (f consumeFlags) requestsRecords() bool {
+	return f.fromBeginning || f.last > 0 || f.offsets != "" || f.group != ""
 }
 
 func (f consumeFlags) endOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
@@ -107,10 +112,11 @@ func (e *bounds) begin(ctx context.Context) error {
 			var ok bool
 			if at, ok = from[p]; !ok { // the default: the end
 				at = s.end
+				delete(e.hidden, p)
 			}
 		}
 		if s.next = max(at, start[p]); !known && e.f.group != "" {
-			e.assignment.uncommitted[p] = min(s.next, s.end)
+			e.assignment.uncommitted[p] = min(s.next, max(s.end, e.hidden[p].end))
 		}
 		if s.next >= e.hidden[p].end {
 			delete(e.hidden, p)

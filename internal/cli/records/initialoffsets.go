@@ -138,7 +138,8 @@ func (f consumeFlags) startOffsets(ctx context.Context, adm *kadm.Client, topic 
 	if err != nil {
 		return nil, err
 	}
-	at, err := f.endOffsets(ctx, adm, topic)
+	// An offset behind an open transaction is in the log, so the limit is the high watermark at both isolation levels.
+	at, err := f.listed(adm.ListEndOffsets(ctx, topic))
 	for p, end := range at {
 		at[p] = min(max(f.number(), start[p]), end)
 	}
