@@ -926,6 +926,8 @@ components:
       type: object
     console.Records:
       properties:
+        deleted:
+          type: integer
         ends:
           additionalProperties:
             type: integer
@@ -973,6 +975,8 @@ components:
           type:
             - array
             - "null"
+        export:
+          type: boolean
         from:
           $ref: '#/components/schemas/console.Position'
         keyFormat:
@@ -6949,7 +6953,7 @@ paths:
           description: Success
         default:
           $ref: '#/components/responses/Error'
-      summary: Preview deleting a SCRAM credential
+      summary: Preview deleting a user's SCRAM credentials
       tags:
         - console
   /v1/console/preview/drain:
@@ -7165,7 +7169,7 @@ paths:
           description: Success
         default:
           $ref: '#/components/responses/Error'
-      summary: Preview creating or replacing a SCRAM credential
+      summary: Preview creating or replacing a user's SCRAM credentials
       tags:
         - console
   /v1/console/quotas:

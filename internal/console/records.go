@@ -18,6 +18,8 @@ const (
 	filterMax    = 1 << 10
 	// The bytes of a record in a search result, and at most in any response.
 	previewBytes, recordBytesMax = 2 << 10, 16 << 20
+	// exportRows is the number of records in one step of an export.
+	exportRows = 1000
 	// bytesPerHeader is charged for each header, which bounds their number.
 	bytesPerHeader = 32
 )
@@ -53,6 +55,8 @@ type RecordsRequest struct {
 	Formats
 	// Where has conditions on decoded fields, such as value.count > 5.
 	Where string `json:"where,omitempty"`
+	// Export returns larger pages in no particular order, without decoded keys and values.
+	Export bool `json:"export,omitempty"`
 	// Continue is Remaining of the previous response.
 	Continue []ops.OffsetRange `json:"continue,omitempty"`
 	// After is Ends of the previous response, and selects only the records that arrived since.
@@ -70,6 +74,8 @@ type Records struct {
 	Omitted string `json:"omitted,omitempty"`
 	// Unstable counts the offsets that readCommitted leaves out because of an open transaction, in the first step.
 	Unstable int64 `json:"unstable,omitempty"`
+	// Deleted counts the offsets that were deleted, such as by retention, before this step could read them.
+	Deleted int64 `json:"deleted,omitempty"`
 	// Undecoded counts the records of this step that did not match and could not be decoded, for UndecodedReason among others.
 	Undecoded       int    `json:"undecoded,omitempty"`
 	UndecodedReason string `json:"undecodedReason,omitempty"`
@@ -149,7 +155,11 @@ func (c *call) records(q RecordsRequest) (out Records, err error) {
 	if max(len(q.Contains), len(q.Where)) > filterMax {
 		return out, failf(http.StatusBadRequest, "the filter exceeds %d bytes", filterMax)
 	}
-	reader, release, err := c.beginRead(q.Topic, q.memory(q.Where))
+	extraBytes := q.memory(q.Where)
+	if q.Export { // the search holds two pages of keys, values and headers
+		extraBytes += 2 * exportRows * 3 * previewBytes
+	}
+	reader, release, err := c.beginRead(q.Topic, extraBytes)
 	if err != nil {
 		return out, err
 	}
@@ -168,22 +178,29 @@ func (c *call) records(q RecordsRequest) (out Records, err error) {
 			return out, err
 		}
 	}
-	page, err := browse.SearchRecords(c.ctx, reader, browse.RecordSearch{Topic: q.Topic, Ranges: ranges,
-		NewestFirst: q.From.At == "latest",
-		Contains:    q.Contains, ReadCommitted: q.ReadCommitted, Limit: pageRows, Budget: searchBudget,
-		Matches: d.matcher(q.Contains), Keep: func(r browse.Record) any { return d.recordOf(r, previewBytes) }})
+	search := browse.RecordSearch{Topic: q.Topic, Ranges: ranges, NewestFirst: q.From.At == "latest",
+		Contains: q.Contains, ReadCommitted: q.ReadCommitted, Limit: pageRows, Budget: searchBudget,
+		Matches: d.matcher(q.Contains), Keep: func(r browse.Record) any { return d.recordOf(r, previewBytes) }}
+	if q.Export { // the oldest records go first, because retention deletes them first
+		search.Limit, search.NewestFirst, search.Unmerged = exportRows, false, true
+		search.Keep = func(r browse.Record) any { return recordOf(r, previewBytes) }
+	}
+	page, err := browse.SearchRecords(c.ctx, reader, search)
 	if err != nil {
 		return out, err
 	}
 	out = Records{Records: []Record{}, Remaining: append([]ops.OffsetRange{}, page.Remaining...), Ends: map[int32]int64{},
 		Searched: offsetsIn(ranges) - offsetsIn(page.Remaining), Warning: cmp.Or(warning, page.Warning, d.warning()), Unstable: unstable,
-		Omitted: warning}
+		Omitted: warning, Deleted: page.Deleted}
 	out.Undecoded, out.UndecodedReason = d.undecoded()
 	for _, r := range ranges {
 		out.Ends[r.Partition] = r.To
 	}
 	for _, m := range page.Matches {
 		out.Records = append(out.Records, m.Kept.(Record))
+	}
+	if q.Export {
+		return out, c.reserveResponse(out.Records...)
 	}
 	return out, nil
 }
@@ -256,12 +273,20 @@ func (c *call) decodedRecord(q RecordRequest) (out Record, err error) {
 		return out, err
 	}
 	out = d.recordOf(r, min(cmp.Or(int(q.MaxBytes), recordBytesMax), recordBytesMax))
-	size := out.Key.len() + out.Value.len()
-	for _, h := range out.Headers {
-		size += bytesPerHeader + h.Key.len() + h.Value.len()
+	return out, c.reserveResponse(out)
+}
+
+// reserveResponse exchanges the memory for reading records for the memory for encoding them.
+func (c *call) reserveResponse(records ...Record) error {
+	size := 0
+	for _, r := range records {
+		size += r.Key.len() + r.Value.len()
+		for _, h := range r.Headers {
+			size += bytesPerHeader + h.Key.len() + h.Value.len()
+		}
 	}
 	c.memory.releaseDecoding()
-	return out, c.reserve(encodedCopies * int64(size))
+	return c.reserve(encodedCopies * int64(size))
 }
 
 func (b *Bytes) len() int {

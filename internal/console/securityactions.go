@@ -17,57 +17,106 @@ import (
 	"tidemark/internal/wire"
 )
 
-// Credential names a SCRAM credential.
+// Credential selects a user's SCRAM credentials.
 type Credential struct {
 	Name      string `json:"name"`
-	Mechanism string `json:"mechanism"`
+	Mechanism string `json:"mechanism,omitempty"` // default: all that the user has; set-user also creates SCRAM-SHA-512
 }
 
-// SetUser creates or replaces a SCRAM credential.
+// SetUser creates or replaces SCRAM credentials.
 type SetUser struct {
 	Credential
 	Password   string `json:"password"`
-	Iterations int32  `json:"iterations,omitempty"` // default: 4096
+	Iterations int32  `json:"iterations,omitempty"` // default: the current count, or 4096
 }
 
-// findCredential authorizes a change, and looks the credential up. ALTER implies DESCRIBE.
-func (c *call) findCredential(q Credential, p *plan) (h sasl.Hash, exists bool, err error) {
-	if err := p.require(c, onCluster(acl.Alter, wire.KeyAlterUserScramCredentials)); err != nil {
-		return h, false, err
+func (q Credential) flags() []string {
+	if q.Mechanism == "" {
+		return nil
 	}
-	h, ok := sasl.HashOf(q.Mechanism)
-	if !ok || q.Name == "" {
-		return h, false, failf(http.StatusBadRequest, "specify a user name, and the mechanism SCRAM-SHA-512 or SCRAM-SHA-256")
+	return []string{"--mechanism", q.Mechanism}
+}
+
+// findCredentials authorizes a change, and returns the existing credentials that q selects. ALTER implies DESCRIBE.
+func (c *call) findCredentials(q Credential, p *plan) (selected []ops.Credential, err error) {
+	if err := p.require(c, onCluster(acl.Alter, wire.KeyAlterUserScramCredentials)); err != nil {
+		return nil, err
+	}
+	h, named := sasl.HashOf(q.Mechanism)
+	if !named && q.Mechanism != "" || q.Name == "" {
+		return nil, failf(http.StatusBadRequest, "specify a user name, and optionally the mechanism SCRAM-SHA-512 or SCRAM-SHA-256")
 	}
 	all, err := c.user.admin.Credentials(c.ctx, q.Name)
-	exists = slices.ContainsFunc(all, func(u ops.Credential) bool { return u.Mechanism == h })
-	if exists && c.user.principal.Name == q.Name && c.user.identity.sasl != nil && c.user.identity.sasl.Name() == q.Mechanism {
-		p.Warnings = append(p.Warnings, "You signed in with this credential, so your session will end.")
-	}
-	for _, other := range all {
-		if other.Mechanism != h {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("The user's %v credential keeps working with its own password.", other.Mechanism))
+	for _, credential := range all {
+		if named && credential.Mechanism != h {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("The user's %v credential keeps working with its own password.",
+				credential.Mechanism))
+		} else {
+			selected = append(selected, credential)
 		}
 	}
-	return h, exists, err
+	if slices.ContainsFunc(selected, c.signedInWith) {
+		p.Warnings = append(p.Warnings, "You signed in with this credential, so your session will end.")
+	}
+	return selected, err
+}
+
+func (c *call) signedInWith(credential ops.Credential) bool {
+	own := c.user.identity.sasl
+	return c.user.principal.Name == credential.User && own != nil && own.Name() == credential.Mechanism.String()
+}
+
+func describeCredentials(all []ops.Credential) string {
+	var names []string
+	for _, credential := range all {
+		names = append(names, credential.Mechanism.String())
+	}
+	slices.Sort(names)
+	noun := "credential"
+	if len(all) > 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("the %s %s of user %s.", strings.Join(names, " and "), noun, all[0].User)
+}
+
+// changeEach sends one request per credential, because a request may name a user only once.
+func (c *call) changeEach(all []ops.Credential, change func(context.Context, ops.Credential) error) func(context.Context) error {
+	if c.signedInWith(all[0]) { // changing it ends the session, so it goes last
+		slices.Reverse(all)
+	}
+	return func(ctx context.Context) error {
+		for i, credential := range all {
+			if err := change(ctx, credential); err != nil && i > 0 {
+				return fmt.Errorf("the change succeeded for %v, but failed for %v: %w", all[0].Mechanism, credential.Mechanism, err)
+			} else if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 }
 
 func (c *call) setUser(q SetUser, p *plan) error {
-	h, exists, err := c.findCredential(q.Credential, p)
-	credential := ops.Credential{User: q.Name, Mechanism: h, Iterations: cmp.Or(q.Iterations, 4096)}
+	credentials, err := c.findCredentials(q.Credential, p)
 	switch {
 	case err != nil:
 		return err
 	case q.Password == "":
 		return failf(http.StatusBadRequest, "enter a password")
-	case credential.Iterations < 4096 || credential.Iterations > 16384:
+	case q.Iterations != 0 && (q.Iterations < 4096 || q.Iterations > 16384):
 		return failf(http.StatusBadRequest, "invalid iterations %d; expected 4096 to 16384", q.Iterations)
 	}
-	what := fmt.Sprintf("the %v credential of user %s.", h, q.Name)
-	if p.Summary = "Create " + what; exists {
-		p.Summary = "Replace " + what
-		p.Warnings = append(p.Warnings, "Clients with the old password can no longer authenticate.")
+	var sentences []string
+	if len(credentials) > 0 {
+		sentences = append(sentences, "Replace "+describeCredentials(credentials))
+		p.Warnings = append(p.Warnings, "Clients with the old password can no longer authenticate. Their open connections stay open.")
 	}
+	h, _ := sasl.HashOf(cmp.Or(q.Mechanism, sasl.ScramSHA512))
+	if !slices.ContainsFunc(credentials, func(credential ops.Credential) bool { return credential.Mechanism == h }) {
+		created := []ops.Credential{{User: q.Name, Mechanism: h, Iterations: 4096}}
+		credentials, sentences = append(credentials, created...), append(sentences, "Create "+describeCredentials(created))
+	}
+	p.Summary = strings.Join(sentences, " ")
 	p.basis = p.Summary
 	if strings.HasPrefix(q.Name, "User:") {
 		p.Warnings = append(p.Warnings, "The name includes User:, so its principal will be User:"+q.Name+".")
@@ -75,23 +124,33 @@ func (c *call) setUser(q SetUser, p *plan) error {
 	if strings.TrimSpace(q.Password) != q.Password {
 		p.Warnings = append(p.Warnings, "The password starts or ends with white space, which is part of it.")
 	}
-	p.Command = c.commandLine("users add", q.Name, "--mechanism", h.String(), "--iterations", fmt.Sprint(credential.Iterations))
+	flags := q.flags()
+	if q.Iterations != 0 {
+		flags = append(flags, "--iterations", fmt.Sprint(q.Iterations))
+	}
+	p.Command = c.commandLine("users add", q.Name, flags...)
 	admin, password := c.user.admin, auth.NewSecret(q.Password)
-	p.onApply("Saved "+what, func(ctx context.Context) error { return admin.SetCredential(ctx, credential, password) })
+	p.onApply("Saved "+describeCredentials(credentials), c.changeEach(credentials, func(ctx context.Context, one ops.Credential) error {
+		one.Iterations = cmp.Or(q.Iterations, one.Iterations)
+		return admin.SetCredential(ctx, one, password)
+	}))
 	return nil
 }
 
 func (c *call) deleteUser(q Credential, p *plan) error {
-	h, exists, err := c.findCredential(q, p)
-	if err != nil || !exists {
-		return cmp.Or(err, failf(http.StatusNotFound, "user %.300s has no %v credential", q.Name, h))
+	credentials, err := c.findCredentials(q, p)
+	if err != nil || len(credentials) == 0 {
+		return cmp.Or(err, failf(http.StatusNotFound, "user %.300s has no %s credential", q.Name, cmp.Or(q.Mechanism, "SCRAM")))
 	}
-	what := fmt.Sprintf("the %v credential of user %s.", h, q.Name)
-	p.Summary, p.Destructive = "Delete "+what, true
-	p.Warnings = append(p.Warnings, "Its clients can no longer authenticate. Its ACLs and quotas remain.")
-	p.Command = c.commandLine("users delete", q.Name, "--mechanism", h.String())
+	what := describeCredentials(credentials)
+	p.Summary, p.Destructive, p.basis = "Delete "+what, true, what
+	p.Warnings = append(p.Warnings, "The nodes close the open connections that used a deleted credential, and its clients can "+
+		"no longer authenticate. The user's ACLs, quotas and delegation tokens remain.")
+	p.Command = c.commandLine("users delete", q.Name, q.flags()...)
 	admin := c.user.admin
-	p.onApply("Deleted "+what, func(ctx context.Context) error { return admin.DeleteCredential(ctx, q.Name, h) })
+	p.onApply("Deleted "+what, c.changeEach(credentials, func(ctx context.Context, one ops.Credential) error {
+		return admin.DeleteCredential(ctx, one.User, one.Mechanism)
+	}))
 	return nil
 }
 

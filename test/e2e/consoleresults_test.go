@@ -19,11 +19,12 @@ func TestConsoleResultsInABrowser(t *testing.T) {
 	tidemark := func(stdin, args string) {
 		cluster.Run(t, stdin, append(strings.Fields(args), "--bootstrap-server", c.Bootstrap())...)
 	}
-	for _, topic := range []string{"orders", "headers", "typed", "grown", "expiring"} {
+	for _, topic := range []string{"orders", "headers", "typed", "grown", "expiring", "shrinking"} {
 		cluster.CreateTopic(t, c.Bootstrap(), topic, 1, 1, nil)
 	}
 	tidemark("", "topics create table --config cleanup.policy=compact --config max.message.bytes=1000")
 	tidemark("first\nsecond\nkept\n", "produce expiring")
+	tidemark(strings.Repeat("x\n", 1200), "produce shrinking")
 	tidemark("read\n", "produce grown")
 	tidemark("", "groups reset-offsets stopped --topic grown --to latest --yes")
 

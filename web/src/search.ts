@@ -19,6 +19,8 @@ export interface SearchState {
   skipped: number;
   /** Offsets that read_committed leaves out because of an open transaction. */
   unstable?: number;
+  /** Offsets that were deleted before the search reached them. */
+  deleted?: number;
   /** Records that the filter could not search, because they could not be decoded. */
   undecoded: number;
   undecodedReason?: string;
@@ -72,6 +74,7 @@ async function scan(request: object, ranges: OffsetRange[] | undefined, signal: 
       omitted: page.omitted ?? old.omitted,
       remaining,
       unstable: unstable ?? old.unstable,
+      deleted: (old.deleted ?? 0) + (page.deleted ?? 0),
       complete: !remaining.length,
       searched: old.searched + searched,
       warning: warning ?? old.omitted,
@@ -81,11 +84,11 @@ async function scan(request: object, ranges: OffsetRange[] | undefined, signal: 
   }
 }
 
-/** Runs a search to its end, and yields each step. */
+/** Runs a search to its end in large pages, and yields each step. */
 export async function* allSteps(request: SearchRequest, signal: AbortSignal): AsyncGenerator<Records> {
   let ranges: OffsetRange[] | undefined;
   while (ranges?.length !== 0) {
-    const page: Records = await post<Records>("records", { ...request, continue: ranges }, signal);
+    const page: Records = await post<Records>("records", { ...request, export: true, continue: ranges }, signal);
     yield page;
     ranges = page.remaining;
   }

@@ -567,6 +567,7 @@ export interface Records {
   searched: number;
   ends: Record<string, number>;
   unstable?: number;
+  deleted?: number;
   undecoded?: number;
   undecodedReason?: string;
   warning?: string;

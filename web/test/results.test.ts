@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { after, test } from "node:test";
-import type { Preview } from "../src/types";
+import type { Preview, Records } from "../src/types";
 import { desktop, env, launch, phone, Tab } from "./browser";
 
 const browser = await launch();
@@ -73,6 +73,41 @@ scenario("an export states its count, and can have all that match", async (tab) 
   await tab.visit("topics/orders/records?contains=even", "50 records ·", "order-118");
   await tab.click("Export");
   assert.equal((await downloaded(tab, "Export all that match")).length, 60);
+});
+
+scenario("an export continues after a deletion, and reports it", async (tab) => {
+  await tab.visit("topics/shrinking/records", "50 records ·");
+  await tab.page.route("**/v1/console/records", async (route) => {
+    const request = route.request().postDataJSON() as { export?: boolean; continue?: unknown };
+    if (request.export && request.continue) await actElsewhere("delete-records", { topic: "shrinking", partition: 0, before: 1100 });
+    await route.continue();
+  });
+  await tab.click("Export");
+  assert.equal((await downloaded(tab, "Export all that match")).length, 1100);
+  await tab.sees("Exported 1,100 records. Skipped 100 offsets deleted in the meantime.");
+});
+
+scenario("an export of the listed records has the search's caveats, and a limit on its text", async (tab) => {
+  let change = (page: Records): Records => ({ ...page, unstable: 3, undecoded: 2 });
+  await tab.page.route("**/v1/console/records", async (route) =>
+    route.fulfill({ json: change((await (await route.fetch()).json()) as Records) }),
+  );
+  await tab.visit("topics/orders/records?contains=order-7", "11 records ·");
+  await downloaded(tab, "Export");
+  await tab.sees("Exported 11 records. An open transaction hides the last 3 offsets. The filter skipped 2 records");
+
+  // Every step has a header of 4 MiB, which takes 24 MiB as JSON text.
+  await tab.visit("topics/orders/records", "50 records ·");
+  const data = Buffer.alloc(4 << 20, 1),
+    headers = [{ key: { data: "", size: 0 }, value: { data: data.toString("base64"), size: data.length } }];
+  change = (page) => ({
+    ...page,
+    records: page.records.slice(0, 1).map((r) => ({ ...r, headers })),
+    remaining: [{ partition: 0, from: 0, to: 1 }],
+  });
+  await tab.click("Export");
+  await tab.click("Export all that match");
+  await tab.sees("the file would exceed 256 MiB");
 });
 
 scenario("a copy says that it ignores the filter", async (tab) => {

@@ -31,6 +31,7 @@ type scriptedLeader struct {
 	tieredFrom int32 // from this number of fetches on, only tiered storage has the records; 0 is never
 	script     func(n int32, offset int64, p *fetched)
 	fetches    atomic.Int32
+	logStart   atomic.Int64 // of the last Fetch response
 }
 
 func startLeader(t *testing.T, tieredFrom int32, script func(int32, int64, *fetched)) string {
@@ -84,12 +85,14 @@ func (l *scriptedLeader) respond(req kmsg.Request) kmsg.Response {
 		if l.tieredFrom > 0 && l.fetches.Load() >= l.tieredFrom {
 			localStart = 3
 		}
-		offset := map[int64]int64{-1: 3, -4: localStart}[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
+		offsets := map[int64]int64{-1: 3, -2: l.logStart.Load(), -4: localStart}
+		offset := offsets[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
 		r.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}
 	case *kmsg.FetchResponse:
 		offset := req.(*kmsg.FetchRequest).Topics[0].Partitions[0].FetchOffset
 		p := fetched{HighWatermark: 3, LastStableOffset: 3, RecordBatches: batches(offset, 3, 0)}
 		l.script(l.fetches.Add(1), offset, &p)
+		l.logStart.Store(p.LogStartOffset)
 		r.Topics = []kmsg.FetchResponseTopic{{Topic: "t", Partitions: []fetched{p}}}
 	}
 	return resp
@@ -212,5 +215,26 @@ func TestLocalRetentionIsNoGap(t *testing.T) {
 	defer cl.Close()
 	if records, next, err := (ops.Fetch{Topic: "t"}).Below(t.Context(), cl, 3); len(records) != 3 {
 		t.Errorf("%d records up to offset %d: %v", len(records), next, err)
+	}
+}
+
+func TestSearchContinuesFromTheLogStartOffset(t *testing.T) {
+	for _, newestFirst := range []bool{false, true} {
+		for _, start := range []int64{2, 3} {
+			cl, err := kgo.NewClient(kgo.SeedBrokers(startLeader(t, 0, func(_ int32, offset int64, p *fetched) {
+				if p.LogStartOffset = start; offset < start {
+					p.ErrorCode, p.RecordBatches = kerr.OffsetOutOfRange.Code, nil
+				}
+			})))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(cl.Close)
+			page, err := browse.SearchRecords(t.Context(), ops.NewAdmin(cl), browse.RecordSearch{Topic: "t", Limit: 9, Budget: time.Minute,
+				Ranges: []ops.OffsetRange{{To: 3}}, NewestFirst: newestFirst, Keep: func(browse.Record) any { return nil }})
+			if err != nil || page.Deleted != start || len(page.Matches) != int(3-start) || len(page.Remaining) > 0 {
+				t.Errorf("log start offset %d, newest first %v: %+v, %v", start, newestFirst, page, err)
+			}
+		}
 	}
 }

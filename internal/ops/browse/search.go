@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/acl"
+	"tidemark/internal/model"
 	"tidemark/internal/ops"
 )
 
@@ -54,6 +56,8 @@ type RecordSearch struct {
 	Matches       func(*kgo.Record) bool
 	ReadCommitted bool
 	Limit         int
+	// Unmerged ends the step when the page is full, instead of reading every partition for the closest timestamps.
+	Unmerged bool
 	// Budget is the time after which no further read begins.
 	Budget time.Duration
 	// Keep reduces a match to the part that the caller needs, so that the fetched batch can be freed.
@@ -65,6 +69,8 @@ type RecordPage struct {
 	Matches   []Match // in offset order within a partition, and merged by timestamp
 	Remaining []ops.OffsetRange
 	Warning   string
+	// Deleted counts the offsets of the ranges that the log start offset had passed before they were read.
+	Deleted int64
 }
 
 // Match is a record that a search found.
@@ -90,6 +96,9 @@ func SearchRecords(ctx context.Context, a *ops.Admin, s RecordSearch) (RecordPag
 	end, failed := time.Now().Add(s.Budget), 0
 	var dropped []Match
 	for i := range page.Remaining {
+		if s.Unmerged && len(page.Matches) == s.Limit {
+			break
+		}
 		left := time.Until(end)
 		if left <= 0 && i > failed { // the next step begins with the partitions that this one has not read
 			page.Warning = fmt.Sprintf("only %d of %d partitions were read in time; select a partition, or continue",
@@ -102,8 +111,8 @@ func SearchRecords(ctx context.Context, a *ops.Admin, s RecordSearch) (RecordPag
 			left /= time.Duration(len(page.Remaining) - i + 1)
 		}
 		scan := partitionScan{a, s, t, &page.Remaining[i], bytes.ToLower([]byte(s.Contains)), time.Now().Add(left)}
-		found, err := scan.run(ctx)
-		if err != nil {
+		found, deleted, err := scan.run(ctx)
+		if page.Deleted += deleted; err != nil {
 			err = ops.Requires(fmt.Errorf("reading %s-%d: %w", s.Topic, scan.left.Partition, err), acl.Read, acl.Topic, s.Topic)
 			if failed++; failed == len(page.Remaining) || ctx.Err() != nil {
 				return page, err
@@ -153,12 +162,32 @@ type partitionScan struct {
 	deadline time.Time
 }
 
-func (p *partitionScan) run(ctx context.Context) ([]Match, error) {
+// run continues from the log start offset if that has passed the range's start, and counts the offsets in between.
+func (p *partitionScan) run(ctx context.Context) (found []Match, deleted int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, ops.ReadTimeout)
 	defer cancel()
+	scan, tp := p.forward, model.TopicPartition{Topic: p.search.Topic, Partition: p.left.Partition}
 	if p.search.NewestFirst {
-		return p.backward(ctx)
+		scan = p.backward
 	}
+	for {
+		if found, err = scan(ctx); !errors.Is(err, kerr.OffsetOutOfRange) {
+			return found, deleted, err
+		}
+		if len(found) > 0 { // the next step skips the gap; giveBack could otherwise reopen it, and it would count twice
+			return found, deleted, nil
+		}
+		start, listErr := p.admin.ListOffsets(ctx, []model.TopicPartition{tp}, ops.EarliestTimestamp)
+		if listErr != nil || start[tp] <= p.left.From {
+			return nil, deleted, cmp.Or(listErr, err)
+		}
+		next := min(start[tp], p.left.To)
+		deleted += next - p.left.From
+		p.left.From = next
+	}
+}
+
+func (p *partitionScan) forward(ctx context.Context) ([]Match, error) {
 	var found []Match
 	for p.left.From < p.left.To && len(found) < p.search.Limit {
 		records, next, err := p.read(ctx, p.left.From, p.left.To)

@@ -11,7 +11,16 @@ export const createUser: ActionForm = {
   fields: [
     { name: "name", label: "Name", required: true },
     password,
-    { name: "mechanism", label: "Mechanism", initial: "SCRAM-SHA-512", options: same("SCRAM-SHA-512", "SCRAM-SHA-256") },
+    {
+      name: "mechanism",
+      label: "Mechanism",
+      initial: "",
+      options: [
+        ["", "SCRAM-SHA-512, and any other that the user has"],
+        ["SCRAM-SHA-512", "Only SCRAM-SHA-512"],
+        ["SCRAM-SHA-256", "Only SCRAM-SHA-256"],
+      ],
+    },
     { name: "iterations", label: "Iterations", type: "number", min: 4096, placeholder: "4096" },
   ],
   request: (v) => ({ name: v.name?.trim(), password: v.password, mechanism: v.mechanism, iterations: optionalNumber(v.iterations) }),
@@ -20,15 +29,15 @@ export const createUser: ActionForm = {
 export const changePassword = (user: User): ActionForm => ({
   title: `Change password of ${user.name}`,
   action: "set-user",
-  intro: `Replaces the ${user.mechanism} credential.`,
+  intro: "Replaces the password for every SCRAM mechanism of the user.",
   fields: [password],
-  request: (v) => ({ ...user, password: v.password }),
+  request: (v) => ({ name: user.name, password: v.password }),
 });
 
-export const deleteUser = ({ name, mechanism }: User): ActionForm => ({
+export const deleteUser = ({ name }: User): ActionForm => ({
   title: `Delete user ${name}`,
   action: "delete-user",
-  request: () => ({ name, mechanism }),
+  request: () => ({ name }),
 });
 
 const operations =

@@ -137,7 +137,7 @@ function Browser({ topic, partitions, query }: Props) {
             </button>
           )}
           <ActionButton form={narrowed ? copyUnfiltered(topic) : copyRecords(topic)} />
-          <RecordExport key={requestKey} request={request} listed={records} whole={whole} />
+          <RecordExport key={requestKey} request={request} listed={search} whole={whole} />
         </div>
       </div>
       {error && <Notice tone="bad">{visible(sentence(error.message))}.</Notice>}
@@ -145,6 +145,7 @@ function Browser({ topic, partitions, query }: Props) {
       {!!search.unstable && (
         <Notice tone="info">An open transaction hides the last {count(search.unstable, "offset")} from read_committed consumers.</Notice>
       )}
+      {!!search.deleted && <Notice tone="warn">Skipped {count(search.deleted, "offset")} deleted during the search.</Notice>}
       {search.undecoded > 0 && (
         <Notice tone="warn">
           The filter skipped {count(search.undecoded, "record")} that could not be decoded.{" "}
