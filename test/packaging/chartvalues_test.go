@@ -27,6 +27,7 @@ func render(t *testing.T, values string, flags ...string) (string, error) {
 func TestChartValues(t *testing.T) {
 	level.Long(t)
 	const https = "http: {tls: true}, tls: {secretName: s}"
+	const externalTLS = "external: {type: NodePort, securityProtocol: SASL_SSL, tlsSecretName: outer}"
 	const open = "allowUnauthenticated: true"
 	for _, tt := range []struct {
 		values, want string
@@ -65,6 +66,12 @@ func TestChartValues(t *testing.T) {
 		{"{tls: {secretName: s}, serviceMonitor: {enabled: true}}", "scheme: https", false},
 		{"{tls: {secretName: s}, sasl: {secretName: s}, config: {tidemark.http.security.protocol: PLAINTEXT}}",
 			"{path: /readyz, port: http}", false},
+		{"{tls: {secretName: s}, extraEnv: [{name: KAFKA_TIDEMARK_HTTP_USERS, value: x}]}", "scheme: HTTPS", false},
+		{"{tls: {secretName: s}, extraEnv: [{name: KAFKA_TIDEMARK_HTTP_METRICS_USERS, value: x}]}", "scheme: HTTPS", false},
+		{"{tls: {secretName: s}, extraEnv: [{name: A, value: x}]}", "{path: /readyz, port: http}", false},
+		{"{tls: {secretName: s}, extraEnvFrom: [{secretRef: {name: s}}]}", "scheme: HTTPS", false},
+		{externalTLS, "protocol=SSL\n    tidemark.http.ssl.keystore.key=${dir:/etc/tidemark/external-tls:tls.key}\n", false},
+		{"{serviceMonitor: {enabled: true}, " + externalTLS + "}", "insecureSkipVerify: true\n      basicAuth:", false},
 		{"sasl: {secretName: s}", "{path: /readyz, port: http}", false},
 		{"http: {authorization: false}", "tidemark.http.authorization.enable=false\n", false},
 		{"hold: [0, 2]", `hold: "0 2"`, false},

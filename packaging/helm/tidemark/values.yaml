@@ -117,9 +117,10 @@ sasl:
   superUsers: []
 
 http:
-  # Serves the admin API, metrics and web console over HTTPS, with the certificate in tls.secretName. With that
-  # certificate, HTTPS is also on whenever the admin API takes passwords, as with SASL. For plain HTTP behind
-  # a service mesh, set tidemark.http.security.protocol: PLAINTEXT in config.
+  # Serves the admin API, metrics and web console over HTTPS, with the certificate in tls.secretName, or else
+  # in external.tlsSecretName. With either, HTTPS is also on whenever the admin API may take passwords, as with
+  # SASL or extraEnvFrom. For plain HTTP behind a service mesh,
+  # set tidemark.http.security.protocol: PLAINTEXT in config.
   tls: false
   # Applies the Kafka listeners' authentication and ACLs to the admin API and metrics.
   authorization: true

@@ -43,7 +43,22 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- $protocol := get $config "tidemark.http.security.protocol" | default "" | toString | upper }}
 {{- $externalSASL := and (include "tidemark.external" .) (hasPrefix "SASL" (include "tidemark.externalProtocol" .)) }}
 {{- $passwords := or .Values.sasl.secretName $externalSASL (include "tidemark.scraperSecret" .) (get $config "tidemark.http.users") (get $config "tidemark.http.metrics.users") }}
-{{- if or .Values.http.tls (eq $protocol "SSL") (and .Values.tls.secretName $passwords (not $protocol)) }}true{{ end }}
+{{- /* The chart cannot see which variables extraEnvFrom sets. */}}
+{{- $passwords = or $passwords .Values.extraEnvFrom }}
+{{- range .Values.extraEnv }}
+{{- if regexMatch "^KAFKA_TIDEMARK_HTTP_(METRICS_)?USERS" .name }}{{ $passwords = true }}{{ end }}
+{{- end }}
+{{- if or .Values.http.tls (eq $protocol "SSL") (and (include "tidemark.httpCertificate" .) $passwords (not $protocol)) }}true{{ end }}
+{{- end }}
+
+{{/* The directory in /etc/tidemark with a certificate for the admin API, or empty. */}}
+{{- define "tidemark.httpCertificate" -}}
+{{- if .Values.tls.secretName }}tls{{ else if and (include "tidemark.external" .) .Values.external.tlsSecretName }}external-tls{{ end }}
+{{- end }}
+
+{{/* "true" if the admin API uses the external listener's certificate, or empty. */}}
+{{- define "tidemark.httpsExternal" -}}
+{{- if and (include "tidemark.https" .) (not .Values.tls.secretName) }}true{{ end }}
 {{- end }}
 
 {{/* "true" if the ServiceMonitor needs credentials and the values name none. */}}
@@ -188,8 +203,8 @@ resources: {{- toYaml .pool.resources | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- if include "tidemark.https" . }}
-{{- if not .Values.tls.secretName }}
-{{- fail "HTTPS for the admin API (http.tls) requires tls.secretName" }}
+{{- if not (include "tidemark.httpCertificate" .) }}
+{{- fail "HTTPS for the admin API (http.tls) requires tls.secretName or external.tlsSecretName" }}
 {{- end }}
 {{- if eq (get (.Values.config | default dict) "tidemark.http.ssl.client.auth" | toString) "required" }}
 {{- fail "config: tidemark.http.ssl.client.auth=required would fail the probes, which have no certificate; use requested" }}

@@ -42,7 +42,7 @@ envFrom: {{- toYaml . | nindent 2 }}
 
 {{/* The names of the secrets as JSON, by their directory in /etc/tidemark. */}}
 {{- define "tidemark.secrets" -}}
-{{- $external := and .pool.brokers (include "tidemark.external" .) .Values.external.tlsSecretName }}
+{{- $external := and (or .pool.brokers (include "tidemark.httpsExternal" .)) (include "tidemark.external" .) .Values.external.tlsSecretName }}
 {{- $secrets := dict }}
 {{- range $kind, $secret := dict "tls" .Values.tls.secretName "sasl" .Values.sasl.secretName "http" (include "tidemark.scraperSecret" .) "external-tls" $external }}
 {{- if $secret }}{{ $_ := set $secrets $kind $secret }}{{ end }}

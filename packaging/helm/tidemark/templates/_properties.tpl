@@ -38,6 +38,10 @@ tidemark.http.listener=:9644
 {{- $config = omit $config "tidemark.http.security.protocol" }}
 tidemark.http.security.protocol=SSL
 {{- end }}
+{{- if include "tidemark.httpsExternal" . }}
+tidemark.http.ssl.keystore.key=${dir:/etc/tidemark/external-tls:tls.key}
+tidemark.http.ssl.keystore.certificate.chain=${dir:/etc/tidemark/external-tls:tls.crt}
+{{- end }}
 tidemark.http.allowed.hosts={{ concat $hosts .Values.http.allowedHosts | join "," }}
 {{- if .Values.http.secretName }}
 tidemark.http.users=${dir:/etc/tidemark/http:username}:${dir:/etc/tidemark/http:password}

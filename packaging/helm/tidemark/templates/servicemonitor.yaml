@@ -17,9 +17,14 @@ spec:
       {{- if include "tidemark.https" . }}
       scheme: https
       tlsConfig:
+        {{- if include "tidemark.httpsExternal" . }}
+        # The chart knows neither the CA nor the names of the external certificate.
+        insecureSkipVerify: true
+        {{- else }}
         ca: {secret: {name: {{ quote .Values.tls.secretName }}, key: ca.crt}}
         # Prometheus connects to IP addresses. All pods share one certificate, which covers this name.
         serverName: {{ include "tidemark.name" . }}-0.{{ include "tidemark.domain" . }}
+        {{- end }}
       {{- end }}
       {{- with include "tidemark.scraperSecret" . }}
       basicAuth:
