@@ -29,6 +29,8 @@ type KafkaUsers interface {
 var (
 	// ErrUnauthenticated means that a request has no valid credentials.
 	ErrUnauthenticated = errors.New("authentication required: use your Kafka credentials or a user from tidemark.http.users")
+	errNoHTTPUser      = fmt.Errorf("%w; this node accepts Kafka credentials only with an explicit "+
+		"tidemark.http.authorization.enable=true", ErrUnauthenticated)
 	// ErrThrottled means that the client's address has to wait after failed authentications.
 	ErrThrottled = errors.New("too many authentication attempts from this address; retry in a few seconds")
 )
@@ -38,6 +40,8 @@ type Authenticator struct {
 	Handler *Handler
 	// Users are principals of type User. Scrapers may read all metrics and nothing else.
 	Users, Scrapers map[string]auth.Secret
+	// UsersOnly rejects Kafka credentials in a header, and puts the web console's sign-in behind Users.
+	UsersOnly bool
 	// LocalToken is the password of LocalUser, who may do everything.
 	LocalToken auth.Secret
 	Kafka      KafkaUsers
@@ -55,7 +59,7 @@ func (a *Authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	route, isAPI := a.Handler.routeOf(r)
 	open := !isAPI || route.Needs == 0
 	// The console authorizes its own API. tidemark.http.users guards it unless its users have to sign in.
-	if isProbe(r) || open && (len(a.Users) == 0 || !isAPI && a.Kafka.RequiresSignIn()) {
+	if isProbe(r) || open && (len(a.Users) == 0 || !isAPI && !a.UsersOnly && a.Kafka.RequiresSignIn()) {
 		a.Handler.ServeHTTP(w, r)
 		return
 	}
@@ -78,7 +82,8 @@ func (a *Authenticator) identify(r *http.Request) (acl.Caller, error) {
 	scraper := throttled == nil && strings.HasPrefix(r.URL.Path, metricsPath) && authenticated(r, a.Scrapers)
 	// A session comes first, because a browser keeps sending the basic credentials that it was once asked for.
 	// They then have no effect on the response, so a wrong password is no guess.
-	principal, err := a.Kafka.Authenticate(r, r.Header.Get("Authorization") != "" && !user && !scraper && name != LocalUser)
+	kafkaHeader := !a.UsersOnly && r.Header.Get("Authorization") != "" && !user && !scraper && name != LocalUser
+	principal, err := a.Kafka.Authenticate(r, kafkaHeader)
 	if err != nil && throttled == nil && !user && !scraper {
 		throttled = a.checkGuess(r, true)
 	}
@@ -91,6 +96,9 @@ func (a *Authenticator) identify(r *http.Request) (acl.Caller, error) {
 		case len(a.Users) == 0:
 			principal, err = a.connectionPrincipal(r)
 		}
+	}
+	if a.UsersOnly && errors.Is(err, ErrUnauthenticated) {
+		err = errNoHTTPUser
 	}
 	if throttled != nil && errors.Is(err, ErrUnauthenticated) {
 		err = throttled

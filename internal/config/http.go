@@ -22,6 +22,8 @@ type HTTP struct {
 
 	TLS   *transport.Settings    // nil is plain HTTP
 	Users map[string]auth.Secret // passwords by user; nil disables authentication
+	// UsersOnly keeps Kafka credentials from replacing a password of Users, unless Authorization was set explicitly.
+	UsersOnly bool
 
 	AllowedHosts []string // lower case: names, *.suffix or *
 
@@ -59,6 +61,8 @@ func (c *Config) http(v values) error {
 	c.HTTP.Authorization = v.bool(httpPrefix + "authorization.enable")
 	var badUsers, badScrapers error
 	c.HTTP.Users, badUsers = v.httpUsers(httpPrefix + "users")
+	_, explicit := v.set[httpPrefix+"authorization.enable"]
+	c.HTTP.UsersOnly = c.HTTP.Users != nil && !explicit
 	if c.HTTP.MetricsUsers, badScrapers = v.httpUsers(httpPrefix + "metrics.users"); c.HTTP.MetricsUsers != nil && !c.HTTP.Authorization {
 		badScrapers = fmt.Errorf("%s: %smetrics.users requires %[2]sauthorization.enable=true; without it, use %[2]susers",
 			v.from(httpPrefix+"metrics.users"), httpPrefix)

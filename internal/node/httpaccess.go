@@ -33,8 +33,10 @@ func (n *Node) guardHTTP(h *admin.Handler, acls api.Authorizer) http.Handler {
 	if !c.HTTP.Authorization {
 		return admin.Guard(h, c.HTTP.Users, &n.attempts, hostNames(c), c.HTTP.AllowedHosts)
 	}
+	// Only nodes connect to a dedicated controller, so its anonymous principal is often a super user.
+	anonymous := !c.AuthenticatesClients() && (c.Broker || acls == nil)
 	a := &admin.Authenticator{Handler: h, Users: c.HTTP.Users, Scrapers: c.HTTP.MetricsUsers, Kafka: n.console, Attempts: &n.attempts,
-		Anonymous: !c.AuthenticatesClients(), Ready: func(acl.Principal) error { return nil }}
+		UsersOnly: c.HTTP.UsersOnly, Anonymous: anonymous, Ready: func(acl.Principal) error { return nil }}
 	if acls != nil || !a.Anonymous || a.Users != nil { // otherwise every client may read everything
 		a.LocalToken = n.writeLocalToken()
 	}

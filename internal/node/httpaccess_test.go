@@ -25,6 +25,7 @@ import (
 	"tidemark/internal/api"
 	"tidemark/internal/api/apitest"
 	"tidemark/internal/config"
+	"tidemark/internal/console"
 	"tidemark/internal/diagnosis/requestlog"
 	"tidemark/internal/explain"
 	"tidemark/internal/peer"
@@ -275,5 +276,135 @@ func TestSignInsAreThrottledByBrowserAddress(t *testing.T) {
 	other := w.browser(t, "127.0.0.3", "", "")
 	if wrong, right := other.signIn("alice", "typo"), other.signIn("alice", "pw"); wrong != 401 || right != 200 {
 		t.Errorf("another address got %d for a typo, and then %d", wrong, right)
+	}
+}
+
+func TestHTTPUsersStayTheOnlyUsersByDefault(t *testing.T) {
+	for setting, kafkaUser := range map[string]int{"": 401, "tidemark.http.authorization.enable=true": 200} {
+		w := startWebNode(t, "tidemark.http.users=operator:secret", setting)
+		for _, path := range []string{"/v1/state", "/metrics", "/", "/v1/console/session"} {
+			if code, body := w.browser(t, "127.0.0.1", "root", "pw").do(path, ""); code != kafkaUser {
+				t.Errorf("with %q, %s as a Kafka user: %d %.200s", setting, path, code, body)
+			}
+			if code, body := w.browser(t, "127.0.0.1", "operator", "secret").do(path, ""); code != 200 {
+				t.Errorf("with %q, %s as an HTTP user: %d %.200s", setting, path, code, body)
+			}
+		}
+		if code := w.browser(t, "127.0.0.1", "", "").signIn("root", "pw"); code != kafkaUser {
+			t.Errorf("with %q, a sign-in without an HTTP user: %d", setting, code)
+		}
+		if code := w.browser(t, "127.0.0.1", "operator", "secret").signIn("root", "pw"); code != 200 {
+			t.Errorf("with %q, a sign-in with an HTTP user: %d", setting, code)
+		}
+	}
+}
+
+func TestDedicatedControllerWithACLsIsNotAnonymous(t *testing.T) {
+	const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS"
+	for settings, anonymous := range map[string]int{"": 200, authorizer: 401} {
+		ports, err := proc.FreePorts(2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg, err := config.Load(config.Source{Name: "test", Text: fmt.Sprintf(`process.roles=controller
+node.id=1
+listeners=CONTROLLER://127.0.0.1:%d
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@127.0.0.1:%[1]d
+tidemark.http.listener=127.0.0.1:%d
+log.dirs=%s
+%s`, ports[0], ports[1], t.TempDir(), settings)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, err := Start(t.Context(), Options{Config: cfg, Log: slog.New(slog.DiscardHandler), ClusterID: RandomUUID().String()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = n.Stop() })
+		w := &webNode{url: fmt.Sprint("http://127.0.0.1:", ports[1])}
+		want := func(user, password, path string, status int) {
+			wait.For(t, time.Minute, func() error {
+				if code, body := w.browser(t, "127.0.0.1", user, password).do(path, ""); code != status {
+					return fmt.Errorf("%s as %q with %q: %d, want %d: %.200s", path, user, settings, code, status, body)
+				}
+				return nil
+			})
+		}
+		token, _ := os.ReadFile(filepath.Join(cfg.StateDir, config.LocalTokenFile))
+		want("", "", "/livez", 200)
+		want("", "", "/readyz", 200)
+		for _, path := range []string{"/v1/state", "/metrics"} {
+			want("", "", path, anonymous)
+			want(admin.LocalUser, string(token), path, 200)
+		}
+	}
+}
+
+// The console's actions on a user cover both SCRAM mechanisms, unless the request names one.
+func TestConsoleChangesAllCredentialsOfAUser(t *testing.T) {
+	root := startWebNode(t, "tidemark.console.actions.enable=true").browser(t, "127.0.0.1", "", "")
+	root.signIn("root", "pw")
+	act := func(action, request, summary string) (preview console.Preview) {
+		t.Helper()
+		wait.For(t, time.Minute, func() error { // until the broker has the previous change
+			_, body := root.do("/v1/console/preview/"+action, request)
+			if err := json.Unmarshal([]byte(body), &preview); err != nil || preview.Summary != summary {
+				return fmt.Errorf("want %q in %s", summary, body)
+			}
+			return nil
+		})
+		if code, body := root.do("/v1/console/apply", fmt.Sprintf(`{"id":%q}`, preview.ID)); code != 200 {
+			t.Fatalf("%s: %d %s", summary, code, body)
+		}
+		return preview
+	}
+	const both = "the SCRAM-SHA-256 and SCRAM-SHA-512 credentials of user bob."
+	users := func(want func(body string) bool) {
+		t.Helper()
+		wait.For(t, time.Minute, func() error {
+			if code, body := root.do("/v1/console/users", ""); code != 200 || !want(body) {
+				return fmt.Errorf("users: %d %s", code, body)
+			}
+			return nil
+		})
+	}
+	act("set-user", `{"name":"bob","password":"a"}`, "Create the SCRAM-SHA-512 credential of user bob.")
+	act("set-user", `{"name":"bob","password":"a","mechanism":"SCRAM-SHA-256"}`, "Create the SCRAM-SHA-256 credential of user bob.")
+	users(func(body string) bool { return strings.Count(body, "4096") == 2 })
+	act("set-user", `{"name":"bob","password":"b","iterations":5000}`, "Replace "+both)
+	users(func(body string) bool { return strings.Count(body, "5000") == 2 })
+	p := act("delete-user", `{"name":"bob"}`, "Delete "+both)
+	if !strings.Contains(fmt.Sprint(p.Warnings), "close the open connections") || strings.Contains(p.Command, "--mechanism") {
+		t.Errorf("preview: %+v", p)
+	}
+	users(func(body string) bool { return !strings.Contains(body, "bob") })
+}
+
+func TestConsoleExportsInLargePages(t *testing.T) {
+	w := startWebNode(t, "tidemark.console.records.enable=true")
+	root := w.browser(t, "127.0.0.1", "", "")
+	root.signIn("root", "pw")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(w.address), kgo.DefaultProduceTopic("mine"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	var records []*kgo.Record
+	for range 1200 {
+		records = append(records, kgo.StringRecord("x"))
+	}
+	if err := cl.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for export, want := range map[bool]int{false: 50, true: 1000} {
+		wait.For(t, time.Minute, func() error { // a step that exceeds its time has fewer records
+			var page console.Records
+			_, body := root.do("/v1/console/records", fmt.Sprintf(`{"topic":"mine","from":{"at":"latest"},"export":%v}`, export))
+			if err := json.Unmarshal([]byte(body), &page); err != nil || len(page.Records) != want {
+				return fmt.Errorf("%d records, want %d: %.200s", len(page.Records), want, body)
+			}
+			return nil
+		})
 	}
 }

@@ -166,7 +166,7 @@ func TestFetchesOfClosedConnectionsDoNotAccumulate(t *testing.T) {
 // scrapeLag returns the number of lag series in a complete response.
 func scrapeLag(node *cluster.Node) (series int, err error) {
 	client := http.Client{Timeout: 2 * time.Minute, Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true}}
-	resp, err := client.Get(node.URL("/metrics/kafka?style=exporter"))
+	resp, err := client.Get(node.TokenURL("/metrics/kafka?style=exporter"))
 	if err != nil {
 		return 0, err
 	}

@@ -20,10 +20,13 @@ func TestUpgradeRevertsThePackagesOwnHTTPException(t *testing.T) {
 
 	shipped := read(t, "packaging/server.properties")
 	byPackage, byOperator := strings.Replace(shipped, on, off, 1)+"num.partitions=3\n", "node.id=1"+off
+	const users = "tidemark.http.users=a:b\n"
 	upgraded := t.TempDir()
 	for _, c := range []struct{ name, dir, before, want string }{
 		{"the package's line", upgraded, byPackage, shipped + "num.partitions=3\n"},
 		{"the same line, set again after that upgrade", upgraded, byPackage, byPackage},
+		{"the package's line with HTTP users", t.TempDir(), byPackage + users,
+			strings.Replace(byPackage, off, "\n#"+on[1:], 1) + users},
 		{"an operator's line", t.TempDir(), byOperator, byOperator},
 	} {
 		if got := install(t, c.dir, c.before, c.before); got != c.want {
