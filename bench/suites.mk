@@ -70,9 +70,7 @@ bench-flush: build ## Compare the default with a topic that does not flush, on t
 		-scenarios flush-6p,flush-100p,flush-1000p,flush-6p-full,flush-100p-full,flush-1000p-full $(BENCH)
 
 bench-flush-volume: build ## The same on limited volumes; needs root
-	$(FLUSH) -disk $(DISK) -json bin/bench-flush-volume.json -scenarios volume-flush-6p,volume-flush-100p,volume-flush-1000p $(BENCH)
-	$(FLUSH) -disk $(DISK) -json bin/bench-flush-volume-full.json \
-		-scenarios volume-flush-6p-full,volume-flush-100p-full,volume-flush-1000p-full $(BENCH)
+	$(FLUSH) -disk $(DISK) -json bin/bench-flush-volume.json -scenarios flush-volume $(BENCH)
 
 # Apache Kafka needs no warm-up here: its published figures are session timeouts and memory.
 bench-core: build ## Measure startup, idle memory, restarts and leader failover

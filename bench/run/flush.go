@@ -25,6 +25,9 @@ func flushScenarios() []scenario { return flushGrid("flush", "") }
 // volumeFlushScenarios are the same on limited volumes.
 func volumeFlushScenarios() []scenario { return flushGrid("volume-flush", volumeSuite) }
 
+// volumeFlushGroup selects volumeFlushScenarios, which would double the time of the volume suite.
+const volumeFlushGroup = "flush-volume"
+
 func isVolumeFlush(scenario string) bool { return strings.HasPrefix(scenario, "volume-flush-") }
 
 func flushGrid(prefix, suite string) (out []scenario) {

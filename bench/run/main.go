@@ -203,6 +203,7 @@ func choose(names string) ([]string, error) {
 		case slices.Contains(want, s.name), slices.Contains(want, "default") && !s.extra,
 			slices.Contains(want, "all") && s.suite == "" && s.name != referenceScenario && s.name != reconnectScenario,
 			s.suite != "" && slices.Contains(want, s.suite) && !isVolumeFlush(s.name),
+			isVolumeFlush(s.name) && slices.Contains(want, volumeFlushGroup),
 			strings.HasPrefix(s.name, tieredGroup) && slices.Contains(want, tieredGroup):
 			out = append(out, s.name)
 		}
@@ -210,7 +211,7 @@ func choose(names string) ([]string, error) {
 	}
 	want = slices.DeleteFunc(want, func(w string) bool {
 		return slices.Contains([]string{"all", "default", clientsSuite, distanceSuite, tieredGroup, mirrorsSuite, sharesSuite,
-			volumeSuite, pinnedSuite, lightSuite, brokerSuite, zonesSuite}, w)
+			volumeSuite, pinnedSuite, lightSuite, brokerSuite, zonesSuite, volumeFlushGroup}, w)
 	})
 	if len(want) > 0 {
 		return nil, fmt.Errorf("unknown scenarios %s; see -list", strings.Join(want, ", "))
