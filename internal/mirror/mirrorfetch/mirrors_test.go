@@ -117,7 +117,7 @@ func (s *oldSource) respond(req kmsg.Request) kmsg.Response {
 		return resp
 	}
 	return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: 1, MaxVersion: 11}, {ApiKey: 2, MaxVersion: 5},
-		{ApiKey: 3, MaxVersion: 9}}}
+		{ApiKey: 3, MaxVersion: 9}, {ApiKey: 18, MaxVersion: 3}}}
 }
 
 func legacy(codec record.Codec, base model.Offset, value string) record.Batch {
