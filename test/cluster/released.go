@@ -14,25 +14,26 @@ import (
 
 // The commits of the published releases.
 const (
-	FirstRelease  = "dca0dec"
-	SecondRelease = "fbca892"
-	ThirdRelease  = "c9e85011"
-	FourthRelease = "bb85bf92"
-	FifthRelease  = "def1c0cd"
-	SixthRelease  = "f422b472"
-	LatestRelease = SixthRelease
+	FirstRelease   = "dca0dec"
+	SecondRelease  = "fbca892"
+	ThirdRelease   = "c9e85011"
+	FourthRelease  = "bb85bf92"
+	FifthRelease   = "def1c0cd"
+	SixthRelease   = "f422b472"
+	SeventhRelease = "88a1193c"
+	LatestRelease  = SeventhRelease
 )
 
 // Releases lists every release that users may upgrade from, oldest first.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease, SeventhRelease}
 
-// OlderIfLong returns an older release at the long level, and otherwise the latest.
-// The integration level builds only the latest, because each build takes minutes.
+// OlderIfLong returns an older release at the long level, and otherwise 0.6.
+// The integration level builds only that one and the latest, because each build takes minutes.
 func OlderIfLong(older string) string {
 	if level.IsLong() {
 		return older
 	}
-	return LatestRelease
+	return SixthRelease
 }
 
 // DisableShareGroups lets the releases up to c9e85011 run in a cluster that this build has formatted.
