@@ -156,7 +156,7 @@ func (r *replayer) replayLog(log string, mark walMark) error {
 		token = entries[len(entries)-1].Token
 	}
 	entries = slices.DeleteFunc(entries, func(e wal.Stored) bool { return e.Token != token })
-	if len(entries) == 0 {
+	if len(entries) == 0 || mark.token == 0 && r.wasContinued(log, entries[len(entries)-1]) {
 		return nil
 	}
 	s := segmentReplay{r: r, dir: filepath.Join(r.o.Dir, log), foreign: mark.token == 0}
@@ -180,6 +180,30 @@ func (r *replayer) replayLog(log string, mark walMark) error {
 	}
 	r.reportSkipped(log, s.skipped, s.why)
 	return r.revokeProof(log, mark)
+}
+
+// wasContinued reports whether another program has taken the log past its last entry in that entry's leader epoch. The log
+// then lost nothing, although retention or compaction may have changed its segments since.
+func (r *replayer) wasContinued(log string, last wal.Stored) bool {
+	dir := filepath.Join(r.o.Dir, log)
+	batches, readErr := r.contents.AppendBatches(nil, last)
+	names, listErr := r.o.FS.Names(dir)
+	var epochs epochCache
+	if readErr != nil || listErr != nil || epochs.load(r.o.FS, dir) != nil {
+		return false
+	}
+	epoch := model.NoLeaderEpoch
+	for b, rest, err := record.Next(batches); err == nil; b, rest, err = record.Next(rest) {
+		epoch = b.LeaderEpoch()
+	}
+	var lastBase model.Offset // the log ends there or later
+	for _, name := range names {
+		if base, suffix, ok := parseSegmentName(name); ok && suffix == logSuffix {
+			lastBase = max(lastBase, base)
+		}
+	}
+	found, end := epochs.endOffsetFor(epoch, lastBase)
+	return found == epoch && end >= last.End
 }
 
 func (r *replayer) reportSkipped(log string, entries []wal.Stored, why error) {

@@ -343,6 +343,24 @@ func TestEntriesOfALogThatAnotherProgramOpenedAreSaved(t *testing.T) {
 	}
 }
 
+func TestEntriesThatAnotherProgramHasDeletedAreNoLoss(t *testing.T) {
+	for percent, lost := range map[int]bool{0: true, 100: false} {
+		m := newMem(t)
+		provenNode(t, m, walSetup{}, 3)
+		m = m.CrashClone(percent, 0)
+		o := memOptions(m)
+		o.Dir = walRoot + "/a-0"
+		l := open(t, o)
+		fill(t, l, 2, 1, 1)
+		must(t, errors.Join(l.Roll(), l.AdvanceStart(l.End()-1)))
+		fill(t, l, 2, 1, 1)
+		must(t, errors.Join(l.Close(true), m.Remove(firstSegmentOfA)))
+		if skipped := startWALNode(t, m, walSetup{}).skipped; (len(skipped) > 0) != lost {
+			t.Fatalf("%d%% survived; skipped: %v", percent, skipped)
+		}
+	}
+}
+
 func TestRevokedProofStaysRevoked(t *testing.T) {
 	m := newMem(t)
 	n := provenNode(t, m, walSetup{}, 3)

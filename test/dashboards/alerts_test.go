@@ -131,6 +131,8 @@ func TestAlertsFire(t *testing.T) {
 	for topic, replicas := range map[string][]int{"single": {4}, "pair": {2, 4}, "three": {3, 2, 4}, "risky": {1, 4}} {
 		cluster.CreateAssigned(t, c.Bootstrap(), topic, replicas...)
 	}
+	// Under min ISR, the follower would stay eligible, and its election would be clean.
+	cluster.Run(t, "", "config", "set", "--topic", "risky", "min.insync.replicas=1", "--yes", "--bootstrap-server", c.Bootstrap())
 	// Random placement can give one of brokers 1 and 4 nearly all leaders of their rack, which is an imbalance.
 	cluster.CreateAssignedPartitions(t, c.Bootstrap(), "spread", slices.Repeat([][]int{{1, 2, 3}, {2, 3, 4}, {3, 1, 2}, {4, 2, 3}}, 12))
 	tr := &trouble{t, c, watch(t, c, "/metrics", regexp.MustCompile(` +for: .*\n`).ReplaceAllString(text, "")), names, time.Now()}

@@ -208,10 +208,6 @@ var allowList = []allowance{
 		return s.api == "CreateTopics" && s.path == "Topics.Configs.Value" && s.config == "min.cleanable.dirty.ratio" &&
 			s.kafka == `"1"` && s.ours == `"1.0"`
 	}},
-	{name: "The default of flush.messages is 1", covers: func(s situation) bool {
-		return s.api == "CreateTopics" && s.path == "Topics.Configs.Value" && s.config == "flush.messages" &&
-			s.kafka == `"9223372036854775807"` && s.ours == `"1"`
-	}},
 }
 
 // listed3 names the fields that a found offset has.

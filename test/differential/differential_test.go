@@ -66,7 +66,8 @@ func TestSameAnswers(t *testing.T) {
 	allowed := make([]int, len(allowList))
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			r := start(t, seed)
+			// With Tidemark's default, an acks=1 record becomes readable a moment after its response.
+			r := start(t, seed, "log.flush.interval.messages=9223372036854775807")
 			begun := time.Now()
 			for range requests {
 				r.step()

@@ -22,6 +22,9 @@ var historyAllowances = []struct {
 		return ok && strings.Contains(e.name, "idle, resuming") && d.ours == absent &&
 			resp.Topics[0].Partitions[0].PreferredReadReplica == 3
 	}},
+	{"so that they survive a power loss", func(_ exchange, d diff) bool {
+		return d.api == "CreateTopics" && d.config == "flush.messages" && d.kafka == `"9223372036854775807"` && d.ours == `"1"`
+	}},
 }
 
 // formerLeaderDifference is the phrase of docs/reference/kafka-differences.md that covers formerLeaderFetches.

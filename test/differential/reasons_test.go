@@ -66,6 +66,4 @@ var reasons = map[string]struct{ kafka, safe string }{
 		"Rolls first", "Only fetch boundaries differ"},
 	"CreateTopics formats broker defaults like DescribeConfigs": {
 		"Returns the file's text", "The value is the same"},
-	"The default of flush.messages is 1": {
-		"Never flushes before it acknowledges", "An acks=all record survives a power loss"},
 }

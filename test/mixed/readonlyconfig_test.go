@@ -2,6 +2,7 @@ package mixed
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -90,9 +91,14 @@ func createWithOldRecords(t *testing.T, n *cluster.Node, topic string, configs m
 // wantOldRecordsKept starts the node, and reads the topic once retention has emptied another.
 func wantOldRecordsKept(t *testing.T, n *cluster.Node, retentionMs, warning string) {
 	t.Helper()
+	// Records that had already expired when they were written would stay under any retention.
+	written := time.Now().Add(-2 * time.Hour)
+	if err := os.Chtimes(filepath.Join(n.Dir, "kept-0", "00000000000000000000.log"), written, written); err != nil {
+		t.Fatal(err)
+	}
 	n.Start()
 	n.WaitReady()
-	createWithOldRecords(t, n, "witness", map[string]string{"retention.ms": "3600000"})
+	createWithOldRecords(t, n, "witness", map[string]string{"retention.ms": "1000"})
 	admin := kadm.NewClient(cluster.Client(t, n.Addr()))
 	defer admin.Close()
 	wait.Until(t, healed, "retention to run", func() bool {

@@ -57,7 +57,8 @@ type produced struct {
 	waits []awaited
 	fail  error // the first error of a partition
 
-	deadline time.Time // of waits
+	deadline  time.Time // of waits
+	noTimeout bool      // the request allows no time for followers
 
 	notice produceNotice
 }
@@ -92,6 +93,7 @@ func (a *produceAPI) handle(c *api.Call) {
 	op.req.Lend()
 	op.hints = hints{img: a.Partitions.Image(), listener: c.Listener}
 	op.deadline = c.Now.Add(time.Duration(req.TimeoutMillis) * time.Millisecond)
+	op.noTimeout = req.TimeoutMillis <= 0
 	op.planNotice(c, d, req)
 	d.gathering.note(op, req.TransactionID != nil)
 	later := op.appendAll(c, d, req)
@@ -386,6 +388,9 @@ func refusedByLog(code int16) bool { // flat switch
 // park waits for the high watermarks. It runs when the drain has performed what
 // the appends caused: what is committed by then does not wait.
 func (op *produced) park(ready *purgatory.Ready) {
+	if op.noTimeout && !slices.ContainsFunc(op.waits, op.hasFollowers) {
+		op.deadline = time.Now().Add(ownSyncWait)
+	}
 	r := op.a.Produces.Wait(len(op.waits), op.deadline, op)
 	r.LeaveAt(op.req.Conn)
 	for i := range op.waits {
@@ -394,6 +399,15 @@ func (op *produced) park(ready *purgatory.Ready) {
 	}
 	// ErrFull: Park has answered with time-outs, as at the deadline.
 	_ = r.Park(ready)
+}
+
+// ownSyncWait bounds a request without a timeout that waits only for the leader's disk. In Kafka, such a request succeeds,
+// because the timeout covers only the wait for followers.
+const ownSyncWait = 30 * time.Second
+
+func (op *produced) hasFollowers(w awaited) bool {
+	_, p, known := op.hints.img.Partition(w.p.TP())
+	return !known || len(p.ISR) > 1
 }
 
 // Ended implements purgatory.Waiter.
