@@ -199,8 +199,8 @@ func (l *Log) usable() error {
 
 // fail remembers the first disk error: the log takes no more writes.
 func (l *Log) fail(err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, errAbandoned) {
+		return err
 	}
 	if l.closed.Load() { // a flush that overlapped Close; its files may be gone, but the disk is fine
 		return ErrClosed

@@ -31,7 +31,8 @@ const (
 	markFormat = markPrefix + "%016x.%d" + deletedSuffix
 )
 
-var errAbandoned = fmt.Errorf("the write-ahead log is closed: %w", ErrIO)
+// errAbandoned follows the failure of the log directory, which its owner has reported.
+var errAbandoned = fmt.Errorf("the log directory is offline: %w", ErrIO)
 
 // walMark is the zero value if the log has no mark, as on a full disk.
 type walMark struct {

@@ -154,6 +154,7 @@ func (r *Replica) Failed(_ *partition.Partition, err error) {
 // may be lost, so the log stands still until the next start recovers it.
 func (r *Replica) fail(err error) {
 	switch {
+	case r.Dir().Err() != nil: // the replica goes offline with it, and is not to blame
 	case vfs.IsShortage(err):
 		r.failAlone("not-synced", err)
 	case errors.Is(err, commitlog.ErrStartSnapshotLost):
