@@ -141,6 +141,9 @@ func (q *inquiry) readsWithoutCommits(g report.StalledGroup) bool {
 	})
 }
 
+// streamsCommitSeconds is the default commit interval of Kafka Streams, with a margin. A new group has shown no rhythm yet.
+const streamsCommitSeconds = 40
+
 // checkStalledGroups reports groups whose committed offsets stay put while records are waiting.
 func checkStalledGroups(q *inquiry) {
 	for _, n := range q.reports() {
@@ -175,6 +178,9 @@ func checkStalledGroups(q *inquiry) {
 				f.Advice = "This is normal between the runs of a job, and for consumers that assign their own partitions. " +
 					"Otherwise, start its consumers before retention deletes the records."
 			} else if q.readsWithoutCommits(g) {
+				if g.CommittedAgo < streamsCommitSeconds {
+					continue
+				}
 				f.Severity, f.Risk = Note, true
 				f.Sentence = fmt.Sprintf("Group %s has committed no offsets for %s, although member %s fetches the latest records of %s",
 					g.Group, About(g.CommittedAgo), g.Client, g.Topic)
