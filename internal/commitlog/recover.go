@@ -284,7 +284,7 @@ func (ld *loader) scanSegment(s *segment, from resumeAt, upper model.Offset, txn
 	}
 	defer h.release()
 	w := s.walk(h, from, extent{size: size, upper: upper})
-	w.epochs = ld.savedEpochs
+	w.epochs, w.unsaved = ld.savedEpochs, ld.o.RecoveryPoint            // it can lie in the gap before a batch
 	if upper == math.MaxInt64 && (ld.o.Clean || !ld.o.Config.Compact) { // otherwise a truncation may have left the point in a gap
 		w.end = ld.o.RecoveryPoint
 	}

@@ -23,6 +23,8 @@ type walk struct {
 	epochs []EpochEntry      // of the checkpoint; see mayResetEpoch
 	bad    int64             // position of what step has refused
 
+	// unsaved, if positive, is the offset from which epochs may be out of date: the recovery point, during recovery.
+	unsaved model.Offset
 	// live is the segment if epochs should describe its batches, and before is the previous segment. Both may be nil.
 	live, before *segment
 	// end is the recovery point, at which a batch ends, for the recovery of the last segment; otherwise 0.
@@ -57,6 +59,9 @@ func (w *walk) step() (b record.Batch, pos int64, err error) {
 		err = w.check(b, w.scan.pos)
 	} else {
 		pos = w.scan.pos
+	}
+	if errors.Is(err, ErrIO) { // while reading a neighbour, which says nothing about this batch
+		return nil, 0, err
 	}
 	if err != nil {
 		w.bad = pos

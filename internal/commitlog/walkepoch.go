@@ -29,7 +29,7 @@ func (w *walk) matchesCache(b record.Batch) bool {
 // checkAgainstCache examines a batch that ends at position end, and whose epoch the cache does not have.
 func (w *walk) checkAgainstCache(b record.Batch, end int64) error {
 	epoch, cached := b.LeaderEpoch(), epochAt(w.epochs, b.LastOffset())
-	if w.live == nil || cached == model.NoLeaderEpoch {
+	if w.live == nil || cached == model.NoLeaderEpoch || w.unsaved > 0 && b.LastOffset() >= w.unsaved {
 		return nil
 	}
 	pos := end - int64(len(b))
