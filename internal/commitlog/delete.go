@@ -370,7 +370,7 @@ func (l *Log) Close(clean bool) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if clean && err == nil && l.usable() == nil { // whoever opens the log next does not know its entries
+	if clean && err == nil && l.usable() == nil { // the next Open does not know the live entries
 		err = l.fail(l.voidEntries())
 	}
 	if l.closed.Swap(true) {
