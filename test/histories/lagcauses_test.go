@@ -103,6 +103,27 @@ func TestDeadFollowerIsNotThrottled(t *testing.T) {
 	})
 }
 
+// The leader still has the fetch session of the killed process, whose connection is closed. The new session drops a throttled partition.
+func TestRestartedFollowerIsThrottled(t *testing.T) {
+	level.Integration(t)
+	virtual.Run(t, virtual.Options{}, func(t *testing.T) {
+		h := newDemo(t)
+		h.throttleCatchUp()
+		h.setConfig(kmsg.ConfigResourceTypeBroker, "", "follower.replication.throttled.rate", new("20000"))
+		h.Nodes[2].Kill()
+		h.produceEvery(time.Second, 500_000, kgo.AllISRAcks())
+		h.Pass(30 * time.Second)
+		h.Nodes[2].Start()
+		h.Pass(20 * time.Second)
+		for range 10 {
+			h.Pass(3 * time.Second)
+			if list := h.problems(h.Nodes[0]); len(list) != 1 || list[0].Code != explain.CodeThrottled {
+				t.Fatalf("%+v", list)
+			}
+		}
+	})
+}
+
 // Batches of 4 MB exceed the fetch size, and their rate exceeds the follower's 40 Mbit/s.
 func TestLargeBatchesOnANarrowLink(t *testing.T) {
 	level.Integration(t)

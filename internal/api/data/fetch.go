@@ -123,7 +123,7 @@ func (a *fetchAPI) handle(c *api.Call) {
 	}
 	req.Trim() // all is in the session
 	if follower {
-		op.Session.Via(c.Req.Conn)
+		op.Session.Via(c.Req.Conn, req.ReplicaEpoch)
 		op.report = reportOf(&req.Report)
 		op.Session.Requested(op.offer, op.report.Append)
 		if op.queue(&req.Report, d) {

@@ -40,6 +40,9 @@ func (p *Partition) followerSessions() followerSessions {
 	newest := map[model.BrokerID]time.Time{}
 	for _, e := range *all {
 		s := e.Session
+		if s.Superseded(p.brokers.BrokerStatus(s.Replica).Epoch) { // its connection says nothing about the restarted follower
+			continue
+		}
 		if used := s.LastFetch(); !used.Before(newest[s.Replica]) {
 			newest[s.Replica] = used
 			silent := now.Sub(used) > silentFor

@@ -1,5 +1,7 @@
 package session
 
+import "tidemark/internal/base/model"
+
 // Link is the connection that a session is used through.
 type Link interface {
 	// Done is closed when the connection is.
@@ -11,12 +13,21 @@ type Link interface {
 	Delivering() bool
 }
 
-// Via notes the connection of a request.
-func (s *Session) Via(l Link) {
+// Via notes the connection and the broker epoch of a follower's request.
+func (s *Session) Via(l Link, epoch model.BrokerEpoch) {
+	s.brokerEpoch.Store(int64(epoch))
 	if old := s.link.Load(); old == nil || *old != l {
 		another := l
 		s.link.Store(&another)
 	}
+}
+
+// Superseded reports whether the session's connection has closed, and its follower has since registered with the current
+// epoch. The cache keeps the sessions of a killed broker. Safe for concurrent use.
+func (s *Session) Superseded(current model.BrokerEpoch) bool {
+	open, _, known := s.Link(false)
+	epoch := model.BrokerEpoch(s.brokerEpoch.Load())
+	return known && !open && epoch != model.NoBrokerEpoch && epoch < current
 }
 
 // Link tells whether the connection of the last request is open and, if closely,

@@ -112,7 +112,8 @@ type Session struct {
 	path       atomic.Pointer[measuredPath]
 	meter      *meter // nil for a consumer; owned by the holder of Serve
 
-	endingPoll atomic.Bool // EndPoll is waiting for Serve
+	endingPoll  atomic.Bool  // EndPoll is waiting for Serve
+	brokerEpoch atomic.Int64 // see Via
 
 	mu struct {
 		sync.Mutex
