@@ -51,12 +51,12 @@ func newAging(t *testing.T, program string, nodes int) *aging {
 }
 
 // probe writes one record to a new topic with these configs, and waits until every node has deleted it.
-func (a *aging) probe(configs map[string]string, at time.Time) {
+func (a *aging) probe(configs map[string]string) {
 	a.t.Helper()
 	a.probes++
 	topic := fmt.Sprint("probe-", a.probes)
 	cluster.CreateTopic(a.t, a.Bootstrap(), topic, 1, int16(len(a.Nodes)), configs)
-	if err := a.cl.ProduceSync(a.t.Context(), &kgo.Record{Topic: topic, Timestamp: at}).FirstErr(); err != nil {
+	if err := a.cl.ProduceSync(a.t.Context(), &kgo.Record{Topic: topic}).FirstErr(); err != nil {
 		a.t.Fatal(err)
 	}
 	for _, n := range a.Nodes {
@@ -67,8 +67,8 @@ func (a *aging) probe(configs map[string]string, at time.Time) {
 	}
 }
 
-func (a *aging) retainsBySize() { a.probe(map[string]string{"retention.bytes": "0"}, time.Now()) }
-func (a *aging) retainsByTime() { a.probe(nil, time.Now().Add(-eightDays)) }
+func (a *aging) retainsBySize() { a.probe(map[string]string{"retention.bytes": "0"}) }
+func (a *aging) retainsByTime() { a.probe(map[string]string{"retention.ms": "1"}) }
 
 // left lists what has not expired.
 func (a *aging) left() (string, error) {
@@ -170,8 +170,9 @@ func TestConfirmedClockResumesRetention(t *testing.T) {
 		t.Fatal(err)
 	}
 	startAll(n)
-	cluster.CreateTopic(t, a.Bootstrap(), "expired", 1, 1, nil)
-	if err := a.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "expired", Timestamp: now.Add(-eightDays)}).FirstErr(); err != nil {
+	// An old timestamp would not do, because an imported record ages from its write.
+	cluster.CreateTopic(t, a.Bootstrap(), "expired", 1, 1, map[string]string{"retention.ms": "1"})
+	if err := a.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "expired"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	isDeleted := func() bool {
