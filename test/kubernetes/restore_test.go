@@ -173,13 +173,15 @@ func TestRestoreAStray(t *testing.T) {
 }
 
 func TestRepairMetadata(t *testing.T) {
-	if !confined(t, release03) {
+	if !confined(t, release03, latest) {
 		return
 	}
 	r := newRelease(t)
 	r.install("/lab/chart-0.3", "image.tag=v0.3") // the last release that accepts an oversized config
 	r.startLoad()
 	value := r.appendOversizedConfig()
+	r.run("helm upgrade tidemark /lab/released-chart --reuse-values --set image.tag=custom") // older clusters upgrade to 0.7 first
+	r.awaitRollout()
 	r.apply("--set image.tag=test")
 	r.awaitBrokers()
 
