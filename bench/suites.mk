@@ -94,14 +94,12 @@ bench-leaders: build ## Measure what four client libraries see when leaders chan
 	$(RUN) leaders -json bin/leaders.json -publish leaders $(BENCH)
 
 SILENT = $(RUN) leaders -events silent=20 -rate 12
-bench-silent: build ## Measure what they see when a machine stops responding; needs release 0.6 as BASELINE
-	$(SILENT) -system baseline -binary $(BASELINE) -json bin/silent-baseline.json $(BENCH)
+bench-silent: build ## Measure what they see when a machine stops responding
 	$(SILENT) -json bin/silent.json $(BENCH)
 	$(SILENT) -clients librdkafka,franz-go -set broker:tidemark.failover.notices=all -json bin/silent-all.json $(BENCH)
 	$(SILENT) -events silent=3 -system kafka -flows classic -json bin/silent-kafka.json $(BENCH)
 	$(SILENT) -events silent=3 -short-timeouts -silence 20s -gap 1s -json bin/silent-short.json $(BENCH)
-	$(RUN) leaders -from bin/silent-baseline.json,bin/silent.json,bin/silent-all.json,bin/silent-kafka.json,bin/silent-short.json \
-		-publish silent $(BENCH)
+	$(RUN) leaders -from bin/silent.json,bin/silent-all.json,bin/silent-kafka.json,bin/silent-short.json -publish silent $(BENCH)
 
 bench-reference: build ## Measure a broker with 10,000 filled replicas and 10,000 clients
 	$(RUN) -systems tidemark -scenarios reference -rounds 1 -seconds 60 -max-mb 100 -disk $(DISK) -json bin/bench-reference.json $(BENCH)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"tidemark/bench/leaders"
@@ -20,7 +19,7 @@ func (f *figures) leaderSummary(b *strings.Builder) {
 }
 
 func (f *figures) silentSummary(b *strings.Builder) {
-	columns := slices.DeleteFunc(f.silentColumns(), func(c eventColumn) bool { return c.system == baselineName })
+	columns := f.silentColumns()
 	if len(columns) == 0 {
 		return
 	}
