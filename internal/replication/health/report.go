@@ -31,8 +31,7 @@ type Report struct {
 	// Jitter is the length of the pauses that recurred in the last minute; 0 if there were hardly any.
 	Jitter time.Duration `json:"jitter,omitempty"`
 	// Surge means that the broker carries more than before its delays, so its delays may be overload.
-	Surge bool `json:"surge,omitempty"`
-	// Traffic is zero from releases up to 0.5.
+	Surge   bool    `json:"surge,omitempty"`
 	Traffic Traffic `json:"traffic,omitzero"`
 
 	Followers   []Follower `json:"followers,omitempty"`   // of the partitions that it leads, by ID

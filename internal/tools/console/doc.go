@@ -21,9 +21,9 @@
 //   - A batch can have up to 64 MiB after decompression.
 //   - The charts of under-replicated partitions, ISR changes and leaders begin at the serving node's startup, and have
 //     a gap while that node has no active controller.
-//   - The partition view lacks the groups of a coordinator that is offline, is loading, or runs Apache Kafka or 0.6, and
+//   - The partition view lacks the groups of a coordinator that is offline, is loading, or runs Apache Kafka, and
 //     those beyond 1,000 for the partition. It has no countdown for a follower that is joining the ISR, without an active
-//     controller, or if the leader runs Apache Kafka or 0.6.
+//     controller, or if the leader runs Apache Kafka.
 package console
 
 //go:generate go test -run TestOpenAPI -update
