@@ -178,8 +178,8 @@ func TestQuorumNamesMissingSuperUser(t *testing.T) {
 	awaitDiagnosis(t, c.Nodes[:1], cause, func(a explain.Answer) bool { return strings.Contains(a.Sentence, cause) })
 }
 
-// With every disk equally slow no broker stands out, and only the symptom is left.
-func TestExplainReportsUnexplainedLatency(t *testing.T) {
+// With every disk equally slow, no broker stands out.
+func TestExplainReportsLatencyOfAllDisks(t *testing.T) {
 	level.Long(t)
 	d := newDiagnosed(t)
 	defer d.fill("led-by-1", 100, 20*time.Millisecond)()
@@ -196,8 +196,10 @@ func TestExplainReportsUnexplainedLatency(t *testing.T) {
 	for i, n := range d.c.Nodes {
 		d.disks[i].Set(faultsys.Rule{Ops: faultsys.Write, Path: filepath.Join(n.Dir, "led-by"), Delay: 400 * time.Millisecond})
 	}
-	awaitDiagnosis(t, d.c.Nodes, "the latency against its baseline", func(a explain.Answer) bool {
-		return !a.Healthy && strings.Contains(fmt.Sprint(a.Findings), "against a baseline of")
+	awaitDiagnosis(t, d.c.Nodes, "all disks, with the latency's baseline", func(a explain.Answer) bool {
+		return !a.Healthy && slices.ContainsFunc(a.Findings, func(f explain.Finding) bool {
+			return strings.Contains(f.Sentence, "the disks of brokers 1, 2 and 3 alike") && f.Evidence["baselineMs"] != nil
+		})
 	})
 }
 
