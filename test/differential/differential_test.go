@@ -336,7 +336,7 @@ func (r *runner) learn(req kmsg.Request, kafka, ours answer) (settle func()) {
 }
 
 func (r *runner) learnProduce(req *kmsg.ProduceRequest, a *kmsg.ProduceResponse) {
-	for i, t := range a.Topics {
+	for _, t := range a.Topics {
 		name := t.Topic
 		for _, known := range r.g.topics {
 			if req.Version >= 13 && known.symbol == t.TopicID && !known.gone {
@@ -344,13 +344,12 @@ func (r *runner) learnProduce(req *kmsg.ProduceRequest, a *kmsg.ProduceResponse)
 			}
 		}
 		known := r.topic(name)
-		for k, p := range t.Partitions {
+		for _, p := range t.Partitions {
 			r.results[fmt.Sprintf("Produce %d", p.ErrorCode)]++
 			if p.ErrorCode != 0 || known == nil || int(p.Partition) >= len(known.ends) || p.Partition < 0 {
 				continue
 			}
-			if i < len(req.Topics) && k < len(req.Topics[i].Partitions) && len(req.Topics[i].Partitions[k].Records) > record.HeaderSize {
-				b := record.Batch(req.Topics[i].Partitions[k].Records)
+			if b := record.Batch(payloadOf(req, t, p.Partition)); len(b) > record.HeaderSize {
 				known.ends[p.Partition] = max(known.ends[p.Partition], p.BaseOffset+int64(b.Count()))
 			}
 			if r.g.pending != nil {
@@ -358,6 +357,22 @@ func (r *runner) learnProduce(req *kmsg.ProduceRequest, a *kmsg.ProduceResponse)
 			}
 		}
 	}
+}
+
+// payloadOf returns the records that a response entry is about. The response has its own order, and Kafka appends only
+// the last payload of a repeated partition.
+func payloadOf(req *kmsg.ProduceRequest, topic kmsg.ProduceResponseTopic, partition int32) (records []byte) {
+	for _, t := range req.Topics {
+		if req.Version >= 13 && t.TopicID != topic.TopicID || req.Version < 13 && t.Topic != topic.Topic {
+			continue
+		}
+		for _, p := range t.Partitions {
+			if p.Partition == partition {
+				records = p.Records
+			}
+		}
+	}
+	return records
 }
 
 func (r *runner) learnSession(req *kmsg.FetchRequest, a *kmsg.FetchResponse, ours answer) {
