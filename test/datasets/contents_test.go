@@ -2,6 +2,7 @@ package datasets
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"os"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/node"
 	"tidemark/test/cluster"
 	"tidemark/test/wait"
 )
@@ -25,7 +27,7 @@ type content struct {
 }
 
 func (r release) contents() []content {
-	return slices.DeleteFunc(slices.Concat(core, features, faults), func(c content) bool {
+	return slices.DeleteFunc(slices.Concat(minISR, core, features, faults, durability), func(c content) bool {
 		return r < c.since || r > cmp.Or(c.until, r)
 	})
 }
@@ -163,6 +165,30 @@ var features = []content{{
 		d.run("backup restore $DIR/backup $B --rename orders=restored --yes", "")
 		d.wantFilled("restored", "a", "b", "c")
 		d.wantOffset("classic", "restored", 1)
+	},
+}, {
+	name: "backups of a partition that was emptied twice", since: 8, files: []string{"emptied/*"},
+	write: func(d *dataSet) {
+		d.create("emptied", first)
+		end := 0
+		for _, records := range []int{200, 15, 1} {
+			d.deleteRecords(d.admin, "emptied", int64(end))
+			d.produceSmall("emptied", records)
+			end += records
+			d.run("backup create $DIR/emptied $B --topic emptied", "")
+		}
+	},
+	read: func(d *dataSet) {
+		d.run("backup prune $DIR/emptied --keep-last 1 --dry-run", "(before it was emptied.*){2}")
+	},
+}, {
+	name: "files of tidemark init", since: 8, files: []string{"init/operator/cluster.json"},
+	write: func(d *dataSet) { d.run("init a.invalid b.invalid c.invalid d.invalid --dir $DIR/init", "") },
+	read: func(d *dataSet) {
+		text, err := os.ReadFile(d.path("init/a.invalid/first-start.json"))
+		d.ok(err)
+		d.ok(json.Unmarshal(text, new(node.FirstStart), json.RejectUnknownMembers(true)))
+		d.run("init --remove 4 --dir $DIR/init", `decommission 4 .*ssh -t d\.invalid`) // unlike --add, it needs no unexpired CA
 	},
 }, {
 	name: "tiered storage", since: 4, files: []string{"bucket/archive-*/0/*.log"},

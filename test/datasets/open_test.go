@@ -24,7 +24,7 @@ var generator = flag.String("generate", "", "first write the selected release's 
 // release is the minor version.
 type release int
 
-const latest release = 7
+const latest release = 8
 
 func (r release) String() string { return fmt.Sprint("0.", int(r)) }
 
@@ -174,8 +174,11 @@ func (d *dataSet) awaitFile(pattern string) {
 func (d *dataSet) run(command, want string) {
 	d.T.Helper()
 	args := strings.Fields(strings.NewReplacer("$B", "--bootstrap-server "+d.addr, "$DIR", d.Dir).Replace(command))
+	profiles := d.T.TempDir() // init saves one
 	wait.For(d.T, patience, func() error {
-		out, err := exec.Command(d.Node(1).Program, args...).CombinedOutput()
+		cmd := exec.Command(d.Node(1).Program, args...)
+		cmd.Env = append(cmd.Environ(), "XDG_CONFIG_HOME="+profiles)
+		out, err := cmd.CombinedOutput()
 		if err != nil || !regexp.MustCompile("(?s)"+want).Match(out) {
 			return fmt.Errorf("%s: %v, want %q in\n%s", command, err, want, out)
 		}

@@ -92,6 +92,15 @@ func TestShortTopicGainsReplicas(t *testing.T) {
 	}
 }
 
+// The data set of release 0.8 has no short topic, because its nodes set default.replication.factor.
+func TestShortTopicKeepsItsStoredFormat(t *testing.T) {
+	s := newDefaults(t, 1, nil)
+	s.createTopics(t, auto("t", 1, -1))
+	if got := s.img.ClusterConfigs()["tidemark.replicas.wanted."+s.img.Topics.ByName.Get("t").ID.String()]; got != "3 1" {
+		t.Errorf("got %q in %v", got, s.img.ClusterConfigs())
+	}
+}
+
 func TestOperatorOverrulesAShortTopic(t *testing.T) {
 	s := newDefaults(t, 1, nil)
 	s.createTopics(t, auto("cancelled", 1, -1), auto("strict", 1, -1), auto("deleted", 1, -1), auto("confirmed", 1, -1))
