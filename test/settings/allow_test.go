@@ -49,6 +49,9 @@ var allowList = []allowance{
 	{"Per-IP limits accept bracketed IPv6 addresses", "static", func(d difference) bool {
 		return d.name == "max.connections.per.ip.overrides" && strings.Contains(d.lines, "[") && d.milder("invalid addresses")
 	}},
+	{"offsets.topic.replication.factor accepts -1", "static", func(d difference) bool {
+		return d.lines == "offsets.topic.replication.factor=-1" && d.milder("Value must be at least 1")
+	}},
 	{"Unusable values are rejected at startup", "static", func(d difference) bool {
 		return d.stricter("want 0 to 65535") || d.stricter("is used twice") || d.stricter("want host:connections") ||
 			d.stricter("isn't set: use one of Kafka's built-in classes") // a provider without a class
