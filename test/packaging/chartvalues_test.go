@@ -76,7 +76,7 @@ func TestChartValues(t *testing.T) {
 		{"http: {authorization: false}", "tidemark.http.authorization.enable=false\n", false},
 		{"hold: [0, 2]", `hold: "0 2"`, false},
 		{"hold: [3]", "no pod has the node ID 3", true},
-		{"image: {tag: custom}", `["/usr/bin/tidemark","can-stop","self",`, false},
+		{"image: {tag: custom}", `["/usr/bin/tidemark","kubernetes","pre-stop",`, false},
 		{"{replicas: 1, dedicatedControllers: {enabled: true}}", "1002@tidemark-controller-1002.", false},
 		{"{external: {type: NodePort, securityProtocol: PLAINTEXT}, sasl: {secretName: s}}", "without authentication", true},
 		{"external: {type: NodePort, securityProtocol: SASL_SSL}", "requires external.tlsSecretName", true},
