@@ -49,6 +49,10 @@ func TestTestcontainersModules(t *testing.T) {
 	for name, command := range modules {
 		t.Run(name, func(t *testing.T) {
 			bootstrap := startModule(t, env, append(command, image))
+			if name == "Node" { // version 12 waits only for its own starter script, whatever the image
+				cl := cluster.Client(t, bootstrap)
+				wait.For(t, time.Minute, func() error { return cl.Ping(t.Context()) })
+			}
 			cluster.CreateTopic(t, bootstrap, "greetings", 1, 1, nil)
 			cluster.Run(t, "hello\n", "produce", "greetings", "--bootstrap-server", bootstrap)
 			out := cluster.Run(t, "", "consume", "greetings", "--group", "g", "--from-beginning", "--exit",
