@@ -132,7 +132,7 @@ func (r *Record) dropEarlyBlame() {
 func (r *Record) sortCauses() {
 	r.dropEarlyBlame()
 	slices.SortStableFunc(r.Causes, func(a, b Cause) int { return a.First.Compare(b.First) })
-	cause := slices.MaxFunc(r.Causes, func(a, b Cause) int { return cmp.Compare(depthOf(&a.Finding), depthOf(&b.Finding)) })
+	cause := slices.MaxFunc(r.Causes, func(a, b Cause) int { return cmp.Compare(r.depthOf(a), r.depthOf(b)) })
 	others := slices.DeleteFunc(r.Causes, func(c Cause) bool { return c.Key == cause.Key })
 	for len(others) >= causesMax {
 		least := 0
@@ -144,6 +144,18 @@ func (r *Record) sortCauses() {
 		others = slices.Delete(others, least, least+1)
 	}
 	r.Causes = slices.Insert(others, 0, cause)
+}
+
+// depthOf is at most consequence for a finding that another one of the incident explains.
+func (r *Record) depthOf(c Cause) depth {
+	f := &c.Finding
+	explains := func(other Cause) bool {
+		return isCatchUpAfter(f, &other.Finding) && other.First.Before(c.First)
+	}
+	if slices.ContainsFunc(r.Causes, explains) {
+		return min(depthOf(f), consequence)
+	}
+	return depthOf(f)
 }
 
 func compareSeverity(a, b Cause) int {

@@ -101,6 +101,7 @@ func TestStories(t *testing.T) {
 	const down2, paused, wasPaused = "BROKER_DOWN broker:2", "BROKER_PAUSED broker:2", "BROKER_DEGRADED broker:2 note"
 	const disk2, disk3, group = "FOLLOWER_DISK_SLOW broker:2", "FOLLOWER_DISK_SLOW broker:3", "GROUP_STALLED group:a"
 	const refuses = "BROKER_REFUSES broker:2"
+	const leaderRate, followerRate = "THROTTLED setting:leader waits=throttle harm=", "THROTTLED setting:follower waits=throttle harm="
 	unexplained := "UNEXPLAINED_HARM cluster:unknown critical unknown harm=orders"
 	for name, tc := range map[string]struct {
 		steps []string
@@ -167,6 +168,17 @@ func TestStories(t *testing.T) {
 			"20: REPLICAS_BEHIND broker:3 waits=timer", "22: WRITES_WAIT broker:3"}, "10- REPLICAS_BEHIND 3"},
 		"a throttled catch-up is not the cause": {[]string{"10: REPLICAS_BEHIND broker:3", "20: THROTTLED setting:rate", "22:"},
 			"10-22 REPLICAS_BEHIND 3"},
+		"nor is it another incident while the stall ends": {[]string{"10: REPLICAS_BEHIND broker:3 waits=timer harm=",
+			"50: " + followerRate + ", REPLICAS_BEHIND broker:3 waits=timer harm=", "52: " + followerRate, "54:"},
+			"10-54 REPLICAS_BEHIND 3"},
+		"a throttle does not prolong an outage": {[]string{"10: " + down2 + " harm=", "50: " + leaderRate + ", " + followerRate},
+			"10-50 BROKER_DOWN 2; 50- THROTTLED leader"},
+		"nor that of a link": {[]string{"10: BROKER_UNREACHABLE broker:2 harm=", "50: " + leaderRate},
+			"10-50 BROKER_UNREACHABLE 2; 50- THROTTLED leader"},
+		"a restart does not take over a throttle's incident": {[]string{"10: " + leaderRate,
+			"90: BROKER_STOPPING broker:2 harm=, " + leaderRate, "92: " + down2 + " harm=, " + leaderRate, "94: " + leaderRate},
+			"10- THROTTLED leader; 90-94 BROKER_DOWN 2"},
+		"either throttle reopens the incident": {[]string{"10: " + leaderRate, "12:", "20: " + followerRate}, "10- THROTTLED leader x2"},
 		"a cause on all brokers is a root cause": {[]string{"10: WRITES_WAIT cluster:unknown waits=disk", "12: " + disk2},
 			"10- WRITES_WAIT unknown"},
 		"a changing code is one incident": {[]string{"10: " + disk2, "12: NETWORK network:1-3", "14: NETWORK network:1-3"},

@@ -189,6 +189,8 @@ func (m *matcher) sameFault(i int, f *explain.Finding) bool {
 		return r.concerns(f) || anyBroker && cause.Cause != nil && f.Cause != nil && sharesHarm(cause, f)
 	case cause.Code == explain.CodeOverload: // its backlog is another contributor
 		return f.Code == cause.Code
+	case isThrottle(cause):
+		return isThrottle(f)
 	}
 	sameResource := cause.Cause != nil && f.Cause != nil && cause.Cause.Resource == f.Cause.Resource
 	return sharesCulprit(cause, f) && (sameResource || isStall(cause) && isStall(f) || isFailedStart(cause) && isFailedStart(f))
@@ -230,7 +232,7 @@ func (m *matcher) accompanies(i int, f *explain.Finding) bool {
 	r := &m.Records[i]
 	together := m.now.Sub(r.Noticed).Abs() <= togetherWithin
 	return slices.ContainsFunc(m.assigned[i], func(other *explain.Finding) bool {
-		if f.SymptomOf == other.Code || other.SymptomOf == f.Code {
+		if f.SymptomOf == other.Code || other.SymptomOf == f.Code || isCatchUpAfter(f, other) {
 			return true
 		}
 		if isFailedStart(f) && isFailedStart(other) && sharesCulprit(other, f) {

@@ -20,8 +20,7 @@ var (
 	// consequences follow from another fault, or from its repair.
 	consequences = []explain.Code{explain.CodeCatchingUp, explain.CodeBrokerStarting, explain.CodeBrokerStopping,
 		explain.CodeBrokerProbation, explain.CodeBrokerFenced, explain.CodeNodeNotReady, explain.CodeReplicasBehind,
-		explain.CodeFlapping, explain.CodeNodeIsolated, explain.CodeControllerSlow, explain.CodeFallsBehind,
-		explain.CodeThrottled}
+		explain.CodeFlapping, explain.CodeNodeIsolated, explain.CodeControllerSlow, explain.CodeFallsBehind}
 	// neverIntermittent interrupt the count of flaps. CRASH_LOOP reports the restarts that were not planned, and the advice
 	// for a replica that has since been repaired could lose records.
 	neverIntermittent = []explain.Code{explain.CodeBrokerDown, explain.CodeBrokerStopping, explain.CodeBrokerStarting,
@@ -82,6 +81,11 @@ func isOutage(f *explain.Finding) bool {
 // isThrottle matches what a replication throttle holds back: followers, reassignments and writes.
 func isThrottle(f *explain.Finding) bool {
 	return f.Code == explain.CodeThrottled || f.Cause != nil && f.Cause.Resource == explain.OnThrottle
+}
+
+// isCatchUpAfter matches a throttle that slows the recovery of a follower that was behind for another reason.
+func isCatchUpAfter(f, earlier *explain.Finding) bool {
+	return f.Code == explain.CodeThrottled && earlier.Code == explain.CodeReplicasBehind
 }
 
 func isPast(f *explain.Finding) bool {
