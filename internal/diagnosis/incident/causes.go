@@ -14,6 +14,8 @@ const (
 	// settleFor is how long a cause's finding follows the latest evaluation. Early ones lack the impact, and late ones
 	// show the recovery.
 	settleFor = 10 * time.Second
+	// measuredWithin is how long the first measurements of a fault can point to another one.
+	measuredWithin = 20 * time.Second
 )
 
 // Cause is a code with a culprit that has been part of an incident.
@@ -107,7 +109,6 @@ func compareImpact(a, b *explain.Finding) int {
 // dropEarlyBlame removes a brief finding about one slow broker that gave way to one about most brokers, unless it is more severe.
 // When a resource slows down everywhere, the first measurements can single out a broker, and can name another resource.
 func (r *Record) dropEarlyBlame() {
-	const measuredWithin = 20 * time.Second
 	i := slices.IndexFunc(r.Causes, func(c Cause) bool {
 		return c.Finding.Culprit.Kind == explain.OfCluster && c.Finding.Cause != nil && c.Finding.Cause.Kind == explain.LessCapacity
 	})
@@ -150,7 +151,10 @@ func (r *Record) sortCauses() {
 func (r *Record) depthOf(c Cause) depth {
 	f := &c.Finding
 	explains := func(other Cause) bool {
-		return isCatchUpAfter(f, &other.Finding) && other.First.Before(c.First)
+		// A broker behind a broken link looks paused until new connections to it time out.
+		cutOff := f.Code == explain.CodeBrokerPaused && other.Finding.Code == explain.CodeBrokerUnreachable &&
+			other.Finding.Culprit == f.Culprit && other.First.Sub(c.First) <= measuredWithin
+		return cutOff || isCatchUpAfter(f, &other.Finding) && other.First.Before(c.First)
 	}
 	if slices.ContainsFunc(r.Causes, explains) {
 		return min(depthOf(f), consequence)

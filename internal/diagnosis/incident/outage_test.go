@@ -16,6 +16,7 @@ func TestFirstOutageOfALinkLeavesANote(t *testing.T) {
 		want  bool
 	}{
 		"it has just ended":          {[]string{"10: " + unreachable, "45:", "70:"}, true},
+		"it looked like a pause":     {[]string{"10: BROKER_PAUSED broker:2", "14: " + unreachable, "45:", "70:"}, true},
 		"over a minute ago":          {[]string{"10: " + unreachable, "45:", "110:"}, false},
 		"a few lost probes":          {[]string{"10: " + unreachable, "14:"}, false},
 		"a long outage was repaired": {[]string{"10: " + unreachable, "100: " + unreachable, "102:"}, false},
