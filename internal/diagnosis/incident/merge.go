@@ -116,7 +116,7 @@ func (h *History) mergeRecord(r Record) {
 		h.Records = slices.Delete(h.Records, i, i+1)
 		r = h.unite(own, r)
 	}
-	if k := slices.IndexFunc(h.Records, r.isTwin); k >= 0 {
+	if k := slices.IndexFunc(h.Records, func(own Record) bool { return h.isTwin(r, own) }); k >= 0 {
 		h.Records[k] = h.unite(h.Records[k], r)
 	} else if i >= 0 {
 		h.Records = slices.Insert(h.Records, i, r)
@@ -126,11 +126,11 @@ func (h *History) mergeRecord(r Record) {
 }
 
 // isTwin reports whether two nodes have opened the incidents for one problem, as on both sides of a network partition.
-func (r *Record) isTwin(other Record) bool {
+func (h *History) isTwin(r, other Record) bool {
 	if r.Origin == other.Origin { // only a restart makes a node miss the rest of an incident that it opened
-		return r.StartUnobserved && r.isRecoveryFrom(&other) || other.StartUnobserved && other.isRecoveryFrom(r)
+		return r.StartUnobserved && h.isRecoveryFrom(r, other) || other.StartUnobserved && h.isRecoveryFrom(other, r)
 	} else if r.Noticed.Sub(other.Noticed).Abs() > togetherWithin {
-		return r.isRecoveryFrom(&other) || other.isRecoveryFrom(r)
+		return h.isRecoveryFrom(r, other) || h.isRecoveryFrom(other, r)
 	}
 	return slices.ContainsFunc(r.Causes, func(c Cause) bool {
 		return other.causeByKey(c.Key) != nil || other.anyCause(func(f *explain.Finding) bool {
@@ -140,9 +140,10 @@ func (r *Record) isTwin(other Record) bool {
 }
 
 // isRecoveryFrom matches the incident that a returning node opens for its own recovery, before it learns of its outage's.
-func (r *Record) isRecoveryFrom(outage *Record) bool {
+func (h *History) isRecoveryFrom(r, outage Record) bool {
 	cause := &r.Causes[0].Finding
-	return depthOf(cause) == consequence && outage.concerns(cause) && r.Noticed.Sub(outage.lastKnown()).Abs() <= takeoverMargin
+	return depthOf(cause) == consequence && r.Noticed.Sub(outage.lastKnown()).Abs() <= takeoverMargin &&
+		h.dropRefuted(&outage) && outage.concerns(cause)
 }
 
 // unite takes the identity of the earlier record, the state of the one that knows more, and the causes of both.

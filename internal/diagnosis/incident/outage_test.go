@@ -94,3 +94,15 @@ func TestReturningNodeJoinsTheOutageThatItOpened(t *testing.T) {
 		}
 	}
 }
+
+// Broker 2 is cut off again, so it finds broker 1 unresponsive. Broker 1 shuts down just after the link has returned.
+func TestShutdownIsNoRecoveryFromARefutedOutage(t *testing.T) {
+	const isolated = "NODE_ISOLATED broker:2"
+	var majority, cutOff History
+	play(&majority, 1, "0:", "10: "+unreachable, "40:", "90: "+unreachable, "128:", "130: BROKER_STOPPING broker:1")
+	play(&cutOff, 2, "0:", "partial 92: BROKER_PAUSED broker:1", "partial 96: "+isolated, "partial 127: "+isolated)
+	majority.Merge(cutOff.Clone())
+	if got := summary(reportAt(&majority, second(130))); got != "10- BROKER_UNREACHABLE 2 x2; 130- BROKER_STOPPING 1" {
+		t.Error(got)
+	}
+}
