@@ -21,8 +21,11 @@ contents:
   - {src: root/usr/share/fish, dst: /usr/share/fish, type: tree}
   - {src: root/usr/share/zsh/site-functions/_tidemark, dst: /usr/share/zsh/vendor-completions/_tidemark, packager: deb}
   - {src: root/usr/share/zsh/site-functions/_tidemark, dst: /usr/share/zsh/site-functions/_tidemark, packager: rpm}
-  # Keep this file as released, comments included. If it changes, dpkg asks everyone who has edited it, and an unattended upgrade fails.
-  - {src: root/etc/tidemark/server.properties, dst: /etc/tidemark/server.properties, type: config|noreplace}
+  # Never change this file. dpkg would ask everyone who has edited it, and an unattended upgrade would fail.
+  # A first installation replaces it with the current defaults; see postinstall.
+  - {src: scripts/conffile.properties, dst: /etc/tidemark/server.properties, type: config|noreplace}
+  - {src: scripts/conffile.properties, dst: /usr/share/tidemark/conffile.properties}
+  - {src: root/etc/tidemark/server.properties, dst: /usr/share/tidemark/server.properties}
 scripts:
   postinstall: scripts/postinstall
   preremove: scripts/preremove

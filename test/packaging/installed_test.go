@@ -87,6 +87,7 @@ func TestPackageIsInstalledUpgradedAndRemoved(t *testing.T) {
 	const tidemark = "/usr/bin/tidemark"
 
 	m.dpkg("--install", only(t, before, "*_amd64.deb"))
+	m.write(settingsFile, read(t, conffile)) // the release's own maintainer script leaves it unchanged
 	_, uid := m.unit()
 	old := m.start(uid, []string{"CLUSTER_ID=S42-VjEITy-iVa3G6LjzJA"}, tidemark, "server", settingsFile) // does not contact systemd
 	wait.For(t, time.Minute, func() error {
@@ -130,6 +131,9 @@ func TestPackageIsInstalledUpgradedAndRemoved(t *testing.T) {
 func checkFreshInstall(t *testing.T, m *machine, packages string) {
 	t.Helper()
 	m.dpkg("--install", only(t, packages, "*_amd64.deb"))
+	if got := m.read(settingsFile); !strings.Contains(got, "\noffsets.topic.replication.factor=-1\n") {
+		t.Errorf("%s lacks the current defaults:\n%s", settingsFile, got)
+	}
 	words, uid := m.unit()
 	node := m.start(uid, nil, words...)
 	node.hears("READY=1")

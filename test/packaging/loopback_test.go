@@ -15,7 +15,7 @@ func TestUpgradeRevertsThePackagesOwnHTTPException(t *testing.T) {
 	const on, off = "\ntidemark.http.authorization.enable=true\n", "\ntidemark.http.authorization.enable=false\n"
 	checkFreshConfig(t, on)
 
-	shipped := read(t, "packaging/server.properties")
+	shipped := read(t, conffile)
 	byPackage, byOperator := strings.Replace(shipped, on, off, 1)+"num.partitions=3\n", "node.id=1"+off
 	const users = "tidemark.http.users=a:b\n"
 	upgraded := t.TempDir()
@@ -33,20 +33,21 @@ func TestUpgradeRevertsThePackagesOwnHTTPException(t *testing.T) {
 }
 
 func checkFreshConfig(t *testing.T, line string) {
-	if got := install(t, t.TempDir(), read(t, "packaging/server.properties")); !strings.Contains(got, line) {
+	if got := install(t, t.TempDir(), read(t, conffile), "configure"); !strings.Contains(got, line) {
 		t.Errorf("want %q in:\n%s", line, got)
 	}
 }
 
 // install runs the maintainer script on a configuration, and returns the resulting one.
-func install(t *testing.T, dir, config string) string {
+func install(t *testing.T, dir, config string, args ...string) string {
 	const stubs = "getent() { :; }; install() { :; }; systemctl() { :; }\n"
 	file := dir + "/server.properties"
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	script := stubs + strings.ReplaceAll(read(t, "packaging/postinstall"), "/etc/tidemark", dir)
-	if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
+	script := stubs + strings.NewReplacer("/etc/tidemark", dir, "/usr/share/tidemark", root+"/packaging").
+		Replace(read(t, "packaging/postinstall"))
+	if out, err := exec.Command("sh", append([]string{"-c", script, "postinstall"}, args...)...).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	got, _ := os.ReadFile(file)

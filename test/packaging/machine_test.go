@@ -61,7 +61,7 @@ func (m *machine) debian() {
 		}
 	}
 	for to, program := range map[string]string{"/bin/sh": "sh", "/bin/rm": "rm", "/usr/bin/install": "install",
-		"/usr/bin/getent": "getent", "/usr/sbin/useradd": "useradd"} {
+		"/usr/bin/getent": "getent", "/usr/sbin/useradd": "useradd", "/bin/cat": "cat", "/bin/sed": "sed", "/bin/grep": "grep"} {
 		m.copyProgram(program, to)
 	}
 }
