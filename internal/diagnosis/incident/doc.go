@@ -6,7 +6,7 @@
 // # Invariants
 //
 //  1. An incident keeps its ID while its culprit or code changes. Once it has ended, only the same fault of the same culprit
-//     reopens it.
+//     reopens it. The leader and follower throttles count as one culprit.
 //  2. Findings that are seen together are separate incidents, unless one is a consequence, they are the same fault of several
 //     nodes, or they delay the same requests.
 //  3. An end is observed, or marked as unobserved. A period without an evaluation is reported as such, unless it

@@ -83,9 +83,10 @@ func isThrottle(f *explain.Finding) bool {
 	return f.Code == explain.CodeThrottled || f.Cause != nil && f.Cause.Resource == explain.OnThrottle
 }
 
-// isCatchUpAfter matches a throttle that slows the recovery of a follower that was behind for another reason.
+// isCatchUpAfter matches a throttle that slows the recovery of a follower that had stopped fetching.
 func isCatchUpAfter(f, earlier *explain.Finding) bool {
-	return f.Code == explain.CodeThrottled && earlier.Code == explain.CodeReplicasBehind
+	stoppedFetching := earlier.Code == explain.CodeReplicasBehind && earlier.Cause != nil && earlier.Cause.Resource == explain.OnTimer
+	return f.Code == explain.CodeThrottled && stoppedFetching
 }
 
 func isPast(f *explain.Finding) bool {
