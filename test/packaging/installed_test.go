@@ -1,7 +1,9 @@
 package packaging
 
 import (
+	"crypto/md5"
 	"debug/elf"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,6 +89,10 @@ func TestPackageIsInstalledUpgradedAndRemoved(t *testing.T) {
 	const tidemark = "/usr/bin/tidemark"
 
 	m.dpkg("--install", only(t, before, "*_amd64.deb"))
+	released := fmt.Sprintf("%s %x", settingsFile, md5.Sum([]byte(read(t, conffile)))) // as dpkg records it
+	if status := m.read("/var/lib/dpkg/status"); !strings.Contains(status, released) {
+		t.Errorf("the package's conffile is not that of the releases:\n%s", status)
+	}
 	m.write(settingsFile, read(t, conffile)) // the release's own maintainer script leaves it unchanged
 	_, uid := m.unit()
 	old := m.start(uid, []string{"CLUSTER_ID=S42-VjEITy-iVa3G6LjzJA"}, tidemark, "server", settingsFile) // does not contact systemd

@@ -61,7 +61,8 @@ func (m *machine) debian() {
 		}
 	}
 	for to, program := range map[string]string{"/bin/sh": "sh", "/bin/rm": "rm", "/usr/bin/install": "install",
-		"/usr/bin/getent": "getent", "/usr/sbin/useradd": "useradd", "/bin/cat": "cat", "/bin/sed": "sed", "/bin/grep": "grep"} {
+		"/usr/bin/getent": "getent", "/usr/sbin/useradd": "useradd", "/bin/cat": "cat", "/bin/sed": "sed", "/bin/grep": "grep",
+		"/bin/cp": "cp", "/bin/chmod": "chmod", "/bin/mv": "mv"} {
 		m.copyProgram(program, to)
 	}
 }
