@@ -3,6 +3,7 @@
 // testdata/RELEASE.tar.gz has the files of a two-node cluster that the release's own binary has written: log directories,
 // state directories, a bucket and a backup. Node 1 is the controller, and was shut down cleanly. Node 2 is a broker, and
 // was killed. TestOpen starts this build on each data set, and reads everything that contents_test.go lists.
+// From 0.8 on, a data set also has the output of tidemark init. Its keys and passwords belong to no real host.
 //
 // # Rare files
 //
@@ -29,7 +30,7 @@
 //
 //	git worktree add --detach /tmp/release COMMIT
 //	go build -C /tmp/release -o /tmp/release/tidemark ./cmd/tidemark
-//	go test ./test/datasets -run TestOpen/0.8 -generate /tmp/release/tidemark
+//	go test ./test/datasets -run TestOpen/0.9 -generate /tmp/release/tidemark
 //
 // docs/operations/upgrade.md lists the commits. Generating takes six minutes, because an incident must close.
 // Never edit a data set. To add a kind of file, generate the data set again.

@@ -216,7 +216,9 @@ var sets = regexp.MustCompile(`^Quota configs|only supports operations`)
 func steady(text string) string {
 	lines := strings.Split(changing.ReplaceAllString(strings.TrimSpace(text), "~"), "\n")
 	for i, line := range lines {
-		lines[i] = strings.TrimSpace(line) // the first ACL of a list is indented less
+		if strings.HasPrefix(line, " \t(principal=") { // the first ACL of a list lacks the space
+			lines[i] = line[1:]
+		}
 		if sets.MatchString(line) {
 			words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" ,[]", r) })
 			slices.Sort(words)
