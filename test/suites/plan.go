@@ -190,6 +190,9 @@ func (tr *tree) long() []*suite {
 		if s.is("incidents") { // their applications measure delays
 			s.lane = alone
 		}
+		if s.name == "e2e/TestDiagnosis" { // on a busy machine, the lack of CPU is the first finding
+			s.lane = alone
+		}
 		if s.name == "e2e/TestReadmeDemo" { // other suites would delay its writes, which is a further finding
 			s.lane, s.flags = alone, []string{"-test.parallel=4"}
 		}
