@@ -171,7 +171,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 		Public: func(name string) bool { return status.AuditsValue(name) || config.Plain(name) }})
 	n.o.denials = denials.New(c.Authorization.AllowIfNone)
 	n.status = status.New(status.Options{Node: c.NodeID, ClusterID: n.id.cluster, Version: n.o.Version, Roles: roles(c),
-		Started: n.started, Env: c.Env,
+		Started: n.started, Env: c.Env, AvailableBytes: usableMemory(),
 		LogDirs: len(c.LogDirs), Defaults: c.Topics.Defaults, Listener: betweenBrokers(c), Events: n.tally,
 		Requests: n.requests, Disk: n.o.disk, DiskActivity: n.o.monitor.Activity, FullMetadataDir: n.metadataShortage.Load,
 		StateDir: c.StateDir, Log: n.o.Log.With("logger", "incidents"),

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/telemetry/report"
 	"tidemark/test/cluster"
 	"tidemark/test/level"
 	"tidemark/test/wait"
@@ -254,6 +256,14 @@ func TestAllLimitsUnderAMemoryCap(t *testing.T) {
 		t.Logf("RSS %d", node.RSS(t))
 	}
 	othersWork()
+	wait.For(t, healed, func() error { // the survey of groups takes memory too
+		var state report.Node
+		_, body, err := node.Get("/v1/node")
+		if err = errors.Join(err, json.Unmarshal([]byte(body), &state)); err == nil && state.Omitted[report.ListOffsets] < 150_000 {
+			err = fmt.Errorf("no survey has omitted most of the leaked offsets: %v", state.Omitted)
+		}
+		return err
+	})
 	stop()
 	scraper.Wait()
 	node.Kill()

@@ -12,23 +12,36 @@ import (
 // it omits the last groups, so that each call covers the same ones. See group.Core.Positions for stalled.
 func (c *Coordinator) Positions(limit int, stalled map[string]bool) (out []group.Position, omitted int) {
 	var groups [][]group.Position
-	c.eachCore(func(core *group.Core, now time.Time) {
-		core.Positions(now, stalled, func(o group.Position) {
-			if len(groups) == 0 || groups[len(groups)-1][0].Group != o.Group {
-				groups = append(groups, nil)
-			}
-			groups[len(groups)-1] = append(groups[len(groups)-1], o)
-			omitted++
+	total := 0
+	for _, l := range c.host.Leaderships() {
+		_ = l.Read(func(core *group.Core, now time.Time) { // a partition that is loading has nothing to report
+			core.Positions(now, stalled, func(o group.Position) {
+				if len(groups) == 0 || groups[len(groups)-1][0].Group != o.Group {
+					groups = append(groups, nil)
+				}
+				groups[len(groups)-1] = append(groups[len(groups)-1], o)
+				total++
+			})
 		})
-	})
-	slices.SortFunc(groups, func(a, b []group.Position) int { return cmp.Compare(a[0].Group, b[0].Group) })
-	out = make([]group.Position, 0, min(limit, omitted))
-	for _, positions := range groups {
-		if len(out)+len(positions) <= limit {
-			out = append(out, positions...)
+		if total > limit { // so that the limit also bounds the memory of this call
+			groups = firstGroups(groups, limit)
 		}
 	}
-	return out, omitted - len(out)
+	out = slices.Concat(firstGroups(groups, limit)...)
+	return out, total - len(out)
+}
+
+// firstGroups sorts the groups by ID, and keeps those that fit in limit positions.
+func firstGroups(groups [][]group.Position, limit int) [][]group.Position {
+	slices.SortFunc(groups, func(a, b []group.Position) int { return cmp.Compare(a[0].Group, b[0].Group) })
+	kept := groups[:0]
+	for _, positions := range groups {
+		if len(positions) <= limit {
+			kept, limit = append(kept, positions), limit-len(positions)
+		}
+	}
+	clear(groups[len(kept):])
+	return kept
 }
 
 // BlockedRebalances lists the rebalances that wait for a member.

@@ -56,6 +56,8 @@ type Options struct {
 	Listener      string       // between brokers
 	Dial          peer.Options // of connections to it
 	ToControllers peer.Options // of connections to controllers that are no brokers
+	// AvailableBytes is the memory that the process may use.
+	AvailableBytes int64
 	// Certificates are those that the node uses; nil has none.
 	Certificates func() []report.Certificate
 	// TLSReloadErrors and ScramUsers fill the report.Node fields of the same names; both may be nil.

@@ -86,8 +86,15 @@ func committedPartitions(groups []group.Summary) (tps []model.TopicPartition) {
 	return tps
 }
 
-// positionsMax bounds the committed offsets that are checked for stalled and slow consumers.
-const positionsMax = 500_000
+// positionsMax bounds the committed offsets that are checked for stalled and slow consumers. No memory limit counts the
+// check's state, so it may take only a sixteenth of the available memory. Zero bytes means that the amount is unknown.
+func positionsMax(availableBytes int64) int {
+	const most, bytesPerOffset = 500_000, 400
+	if availableBytes == 0 {
+		return most
+	}
+	return int(min(most, availableBytes/16/bytesPerOffset))
+}
 
 // committed returns a group's offset in a partition, or NoOffset.
 func (b *BrokerParts) committed(id string, tp model.TopicPartition) model.Offset {
@@ -136,7 +143,7 @@ func (c *Collector) surveyGroups(parts *Parts, due, now time.Time) time.Time {
 	if all {
 		groups, _ = parts.Broker.Groups.Summaries()
 	}
-	positions, omitted := parts.Broker.Groups.Positions(positionsMax, c.incidents.stalledGroups(now))
+	positions, omitted := parts.Broker.Groups.Positions(positionsMax(c.o.AvailableBytes), c.incidents.stalledGroups(now))
 	c.uncheckedOffsets.Store(int64(omitted))
 	tps := slices.Grow(committedPartitions(groups), len(positions))
 	entries := len(groups)

@@ -58,3 +58,11 @@ func TestGroupLagIsUnknownWithoutAHighWatermark(t *testing.T) {
 		&metadata.Topic{Name: "b", ID: model.TopicID{2}, Partitions: make([]*metadata.Partition, 2)})
 	wantJSON(t, "lags", topicLags(committed, ends, topics), `[{"topic":"a","lag":5,"partial":true},{"topic":"b","lag":-1}]`)
 }
+
+func TestCheckedOffsetsFollowTheAvailableMemory(t *testing.T) {
+	for bytes, want := range map[int64]int{256 << 20: 41_943, 1 << 30: 167_772, 4 << 30: 500_000, 0: 500_000} {
+		if got := positionsMax(bytes); got != want {
+			t.Errorf("%d bytes: got %d, want %d", bytes, got, want)
+		}
+	}
+}
