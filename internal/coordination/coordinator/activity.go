@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/coordination/group"
 )
 
-// Positions returns committed offsets with their owners, sorted by group, and counts those that it omits. Beyond limit
-// it omits the last groups, so that each call covers the same ones. See group.Core.Positions for stalled.
+// Positions returns committed offsets with their owners, group by group, and counts those that it omits. Beyond limit
+// it omits the least urgent groups, and each call covers the same ones. See group.Core.Positions for stalled.
 func (c *Coordinator) Positions(limit int, stalled map[string]bool) (out []group.Position, omitted int) {
 	var groups [][]group.Position
 	total := 0
@@ -31,9 +31,11 @@ func (c *Coordinator) Positions(limit int, stalled map[string]bool) (out []group
 	return out, total - len(out)
 }
 
-// firstGroups sorts the groups by ID, and keeps those that fit in limit positions.
+// firstGroups sorts the groups by urgency and ID, and keeps those that fit in limit positions.
 func firstGroups(groups [][]group.Position, limit int) [][]group.Position {
-	slices.SortFunc(groups, func(a, b []group.Position) int { return cmp.Compare(a[0].Group, b[0].Group) })
+	slices.SortFunc(groups, func(a, b []group.Position) int {
+		return cmp.Or(cmp.Compare(urgency(b[0]), urgency(a[0])), cmp.Compare(a[0].Group, b[0].Group))
+	})
 	kept := groups[:0]
 	for _, positions := range groups {
 		if len(positions) <= limit {
@@ -42,6 +44,18 @@ func firstGroups(groups [][]group.Position, limit int) [][]group.Position {
 	}
 	clear(groups[len(kept):])
 	return kept
+}
+
+// urgency ranks a position's group. Omitting a stalled group would end its incident, and abandoned groups, such as
+// those of console consumers, must not displace the applications.
+func urgency(p group.Position) int {
+	switch {
+	case p.KnownStalled:
+		return 2
+	case p.Owner != nil || p.SelfAssigned:
+		return 1
+	}
+	return 0
 }
 
 // BlockedRebalances lists the rebalances that wait for a member.

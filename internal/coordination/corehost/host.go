@@ -1,6 +1,8 @@
 package corehost
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -98,7 +100,7 @@ func (h *Host[C]) Close() {
 	h.waits.Close()
 }
 
-// Leaderships returns those that are hosted now, in no order.
+// Leaderships returns those that are hosted now, in partition order.
 func (h *Host[C]) Leaderships() []*Leadership[C] {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -107,8 +109,8 @@ func (h *Host[C]) Leaderships() []*Leadership[C] {
 
 func (h *Host[C]) leadershipsLocked() []*Leadership[C] {
 	out := make([]*Leadership[C], 0, len(h.mu.led))
-	for _, l := range h.mu.led {
-		out = append(out, l)
+	for _, partition := range slices.Sorted(maps.Keys(h.mu.led)) {
+		out = append(out, h.mu.led[partition])
 	}
 	return out
 }

@@ -87,7 +87,7 @@ func committedPartitions(groups []group.Summary) (tps []model.TopicPartition) {
 }
 
 // positionsMax bounds the committed offsets that are checked for stalled and slow consumers. No memory limit counts the
-// check's state, so it may take only a sixteenth of the available memory. Zero bytes means that the amount is unknown.
+// check's state, so that may take only a sixteenth of the available memory. Zero bytes means that the amount is unknown.
 func positionsMax(availableBytes int64) int {
 	const most, bytesPerOffset = 500_000, 400
 	if availableBytes == 0 {
