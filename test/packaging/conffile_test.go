@@ -9,7 +9,7 @@ import (
 
 const conffile = "packaging/conffile.properties"
 
-// If the file differs from that of the installed release, dpkg asks whoever has edited it, and fails without a terminal.
+// If the file differs from that of the installed release, dpkg prompts about an edited copy, and fails without a terminal.
 func TestConffileIsThatOfTheReleases(t *testing.T) {
 	const released = "20cb548b8d043a847807c94d6401f1ecf497772e19d83231f6f4351c88c3185c"
 	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(read(t, conffile)))); got != released {
