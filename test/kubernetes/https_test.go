@@ -24,7 +24,8 @@ func TestAdminAPIOverHTTPS(t *testing.T) {
 	produce.Stdin = strings.NewReader("before the upgrades\n")
 	mustRun(t, produce)
 
-	for _, flags := range []string{"--set " + httpProtocol + "null", newSetting} {
+	// An empty value selects the default. With --reuse-values, null would keep the previous value.
+	for _, flags := range []string{"--set " + httpProtocol, newSetting} {
 		r.apply(flags)
 		for id := range 3 {
 			r.wantHTTPS(fmt.Sprint("tidemark-", id))
