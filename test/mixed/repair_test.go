@@ -89,8 +89,7 @@ func TestRepairFromAnIncompleteApacheLeader(t *testing.T) {
 	must(errors.Join(os.Remove(segment(n.Dir, 1)), os.Remove(segment(a.dir, 3))))
 	corrupt(segment(a.dir, 5))
 	a.Restart(t)
-	// On a busy machine, Apache Kafka can take longer to start than a broker waits for its controller.
-	wait.For(t, 3*healed, func() error { _, err := metadata(a.addr()); return err })
+	waitStarted(t, a)
 	n.Start()
 	wait.Until(t, healed, "the follower has every record again", func() bool { return data(t, n.Dir, "orders", 0) == want })
 	waitISR(t, a.addr(), "orders", 0, 1, apacheID)

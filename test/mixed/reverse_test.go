@@ -12,6 +12,7 @@ import (
 	"tidemark/test/apachekafka"
 	"tidemark/test/cluster"
 	"tidemark/test/level"
+	"tidemark/test/wait"
 )
 
 // A broker of ours under Apache Kafka's controller, which also is a broker.
@@ -110,9 +111,20 @@ func apacheCluster(t *testing.T, format ...string) (*cluster.Cluster, *apache, *
 		"metadata.log.max.record.bytes.between.snapshots=3000", "metadata.max.retention.bytes=1", "broker.session.timeout.ms=4000",
 	}, "\n")+"\n", append([]string{"--standalone"}, format...)...)
 	t.Cleanup(a.checkLog)
+	waitStarted(t, a)
 	n := c.Join(1, controllers)
 	n.WaitReady()
 	waitBrokers(t, n.Addr(), 2)
 	waitBrokers(t, a.addr(), 2)
 	return c, a, n
+}
+
+// waitStarted waits for the node that is the cluster's only controller. On a busy machine, Apache Kafka can take longer
+// to start than a broker waits for its registration.
+func waitStarted(t *testing.T, a *apache) {
+	t.Helper()
+	wait.For(t, 3*healed, func() error {
+		_, err := metadata(a.addr())
+		return err
+	})
 }
