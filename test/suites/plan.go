@@ -182,6 +182,7 @@ func (tr *tree) raced(keep func(test) bool) []*suite {
 
 func (tr *tree) long() []*suite {
 	const longForm = "TIDEMARK_LONG=1"
+	const patient = "-test.timeout=10h" // the shared suites leave the background little CPU time for hours
 	all := split(byTest, suite{nodes: plainNodes, env: []string{longForm}}, tr.where(func(t test) bool { return t.plain && t.long }))
 	for _, s := range all {
 		if s.name == "kafkasuite/TestQuotas" { // its clients must be fast enough to exceed their quotas
@@ -199,8 +200,8 @@ func (tr *tree) long() []*suite {
 		if s.name == "histories/TestHistories" { // it uses every core
 			s.lane = alone
 		}
-		if s.name == "histories/TestEightIdleDays" {
-			s.lane, s.flags = background, []string{"-test.timeout=10h"}
+		if s.name == "histories/TestEightIdleDays" || s.name == "internal/kraft/placement/TestSimulation" {
+			s.lane, s.flags = background, []string{patient}
 		}
 		if s.is("search") { // it needs gigabytes of memory
 			s.name, s.lane = "search", alone
@@ -219,7 +220,7 @@ func (tr *tree) long() []*suite {
 	for i := range 4 {
 		all = append(all, &suite{name: fmt.Sprint("simulator/", i+1), lane: background, repeats: "more seeds",
 			tests: tr.inPackage(simulator),
-			flags: []string{"-seeds=5000", fmt.Sprint("-first=", 2001+5000*i)}})
+			flags: []string{"-seeds=5000", fmt.Sprint("-first=", 2001+5000*i), patient}})
 	}
 	storm := tr.named("test/mixed", "TestStorm")
 	all = append(all, &suite{name: "storm", lane: alone, tests: storm, nodes: plainNodes, env: []string{longForm},
