@@ -316,12 +316,13 @@ func rebalancesDisks(w *world, _ trigger) {
 	}
 	const diskBytes = 200 << 20
 	n := w.Node(1)
-	w.must(syscall.Mount("", n.Dir, "", syscall.MS_REMOUNT, fmt.Sprint("size=", diskBytes)))
 	for i := range 6 {
 		topic := fmt.Sprint("large", i)
 		cluster.CreateAssigned(w.t, w.Bootstrap(), topic, n.ID)
 		w.fill(topic, 1, 20<<20)
 	}
+	w.restart(n.ID) // empties the write-ahead log, whose size follows that of the larger disk
+	w.must(syscall.Mount("", n.Dir, "", syscall.MS_REMOUNT, fmt.Sprint("size=", diskBytes)))
 	w.must(os.WriteFile(filepath.Join(n.Dir, "of-another-program"), make([]byte, w.freeBytes(n)-diskBytes*4/100), 0o644))
 	w.follow("DISK_FILLING", "--goals disks")
 	w.await(func() error {
