@@ -20,6 +20,8 @@ const (
 	overdueFactor, overdueMin = 3, 20 * time.Second
 	// defaultTransactionTimeout is that of transaction.timeout.ms.
 	defaultTransactionTimeout = time.Minute
+	// longestTransactionTimeout is the default of transaction.max.timeout.ms.
+	longestTransactionTimeout = 15 * time.Minute
 )
 
 // BlockingTxn combines all brokers' knowledge of an OpenTxn.
@@ -152,20 +154,23 @@ func (q *inquiry) transactionFinding(list []BlockingTxn) draft {
 
 // isOverdue compares a transaction with its producer's earlier ones, or else with the timeout that the producer declared.
 func (q *inquiry) isOverdue(t BlockingTxn) bool {
-	limit := max(overdueMin, overdueFactor*fromMs(1000*t.UsualSeconds))
-	switch o := t.Owner; {
+	// While a coordinator moves, the timeout is unknown. That is no evidence of a short one.
+	started, timeout := t.Since, longestTransactionTimeout
+	if t.Owner != nil {
+		started, timeout = t.Owner.Started, fromMs(float64(t.Owner.TimeoutMs))
+	}
+	limit := timeout * 3 / 4
+	switch {
 	case t.Hanging:
 		return true
-	case o == nil:
-		return q.At.Sub(t.Since) >= limit
-	case o.Decided:
-		return q.At.Sub(o.Updated) >= report.LongTransaction
-	case t.UsualSeconds == 0 && t.looksAbandoned(): // its long timeout declares nothing for the other applications
-		limit = min(fromMs(float64(o.TimeoutMs)), defaultTransactionTimeout) * 3 / 4
-	case t.UsualSeconds == 0:
-		limit = fromMs(float64(o.TimeoutMs)) * 3 / 4
+	case t.Owner != nil && t.Owner.Decided:
+		return q.At.Sub(t.Owner.Updated) >= report.LongTransaction
+	case t.UsualSeconds > 0:
+		limit = max(overdueMin, overdueFactor*fromMs(1000*t.UsualSeconds))
+	case t.looksAbandoned(): // its long timeout declares nothing for the other applications
+		limit = min(timeout, defaultTransactionTimeout) * 3 / 4
 	}
-	return q.At.Sub(t.Owner.Started) >= limit
+	return q.At.Sub(started) >= limit
 }
 
 // looksAbandoned reports whether the producer has disconnected, and mostly holds back the records of others.
