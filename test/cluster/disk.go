@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"tidemark/internal/base/vfs"
 )
 
 // mountDisk mounts the disk that the options specify for the node, if any.
@@ -67,7 +69,11 @@ func FillDisk(t testing.TB, dir string) (empty func()) {
 			<-done
 			f.Close()
 			// A node's disk may have been unmounted when its process exited.
-			if err := os.Remove(name); err != nil && !os.IsNotExist(err) {
+			err := os.Remove(name)
+			if err == nil {
+				err = vfs.OS.SyncDir(dir) // or a power cut would bring the file back
+			}
+			if err != nil && !os.IsNotExist(err) {
 				t.Error(err)
 			}
 		})
