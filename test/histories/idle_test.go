@@ -21,7 +21,7 @@ import (
 var dayLength = flag.Duration("day", 24*time.Hour, "the length of a day in TestEightIdleDays, in whole minutes")
 
 // TestEightIdleDays passes the default retention of records, offsets, producer IDs and transactional IDs.
-// It needs about a CPU-hour. -day 10m scales the retention periods down, and -profiles DIR writes CPU profiles.
+// -day 10m scales the retention periods down, and -profiles DIR writes CPU profiles.
 func TestEightIdleDays(t *testing.T) {
 	level.Long(t)
 	idle(t, *dayLength)
