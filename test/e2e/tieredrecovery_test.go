@@ -265,6 +265,27 @@ func TestInterruptedTieredRecovery(t *testing.T) {
 	wantRaisedEpochAndProducerID(t, c)
 }
 
+func TestTieredRecoveryCountsAnOfflineBroker(t *testing.T) {
+	level.Integration(t)
+	dir := lostCluster(t)
+	c := tieredDirCluster(t, 3, dir)
+	offline := c.Node(3)
+	offline.Stop()
+	cluster.Run(t, "", "tiered", "recover", dir, "--yes", "--bootstrap-server", c.Bootstrap())
+	offline.Start()
+	offline.WaitReady()
+	cluster.WaitISR(t, c.Bootstrap(), "payments", 3, remoteStorePatience)
+
+	t.Log("the replica that missed the recovery serves the recovered records")
+	cluster.Run(t, "", "brokers", "maintenance", "enable", "1", "--wait", "--bootstrap-server", c.Bootstrap())
+	c.Node(2).Stop()
+	offline.WaitPartition("payments", 0, remoteStorePatience, func(p cluster.PartitionState) bool { return p.Leader == offline.ID })
+	late := cluster.NewTxnProducer(t, c.Bootstrap(), "late")
+	late.Begin("payments", "late", 0)
+	late.End(true)
+	cluster.WantCommitted(t, c.Bootstrap(), "payments", 0, "kept", "late")
+}
+
 func wantRaisedEpochAndProducerID(t *testing.T, c *cluster.Cluster) {
 	cl := cluster.Client(t, c.Bootstrap(), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"payments": {0: kgo.NewOffset().At(6)}}))
 	defer cl.Close()

@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/base/model"
 	"tidemark/internal/kraft/controller"
+	"tidemark/internal/kraft/metadata"
 	"tidemark/internal/protocol/wire"
 	"tidemark/internal/security/acl"
 	"tidemark/internal/tier"
@@ -50,7 +51,7 @@ type Options struct {
 	Endpoint          string // of an S3-compatible store
 	Topics            Topics
 	Partitions        int32 // 0 for as many as the bucket shows
-	ReplicationFactor int16 // -1 for three, or one on each broker of a smaller cluster
+	ReplicationFactor int16 // -1 for three, or one on each registered broker of a smaller cluster
 	Configs           map[string]string
 	AllowLoss         bool // recover partitions that are not intact
 }
@@ -113,7 +114,11 @@ func NewPlan(ctx context.Context, a *ops.Admin, r Options) (*Plan, error) {
 		return nil, err
 	}
 	if r.ReplicationFactor < 0 { // the cluster's default is often 1
-		plan.request.ReplicationFactor = int16(min(3, len(brokers)))
+		registered := metadata.Empty() // a broker that is offline for a moment must not cost the topics a replica
+		if err := a.AddBrokers(ctx, registered); err != nil {
+			return nil, err
+		}
+		plan.request.ReplicationFactor = int16(min(3, len(registered.Brokers)))
 	}
 	if err := requireUniqueNames(inv); err != nil {
 		return nil, err
