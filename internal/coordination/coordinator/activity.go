@@ -51,8 +51,10 @@ func firstGroups(groups [][]group.Position, limit int) [][]group.Position {
 func urgency(p group.Position) int {
 	switch {
 	case p.KnownStalled:
+		return 3
+	case p.Owner != nil:
 		return 2
-	case p.Owner != nil || p.SelfAssigned:
+	case p.SelfAssigned:
 		return 1
 	}
 	return 0

@@ -26,8 +26,8 @@ func TestFirstGroupsAreWholeAndSorted(t *testing.T) {
 }
 
 func TestAbandonedGroupsAreOmittedFirst(t *testing.T) {
-	for limit, want := range map[int]string{1: "d", 2: "db", 3: "dbc", 4: "dbca"} {
-		groups := [][]group.Position{{{Group: "a"}}, {{Group: "b", Owner: &group.Client{}}}, {{Group: "c", SelfAssigned: true}},
+	for limit, want := range map[int]string{1: "d", 2: "dc", 3: "dcb", 4: "dcba"} {
+		groups := [][]group.Position{{{Group: "a"}}, {{Group: "b", SelfAssigned: true}}, {{Group: "c", Owner: &group.Client{}}},
 			{{Group: "d", KnownStalled: true}}}
 		got := ""
 		for _, p := range slices.Concat(firstGroups(groups, limit)...) {
