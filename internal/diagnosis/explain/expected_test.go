@@ -55,18 +55,20 @@ func TestTransactionWhoseCoordinatorMoves(t *testing.T) {
 	for name, c := range map[string]struct {
 		age, usual int
 		withheld   int64
+		client     string
 		alerts     bool
 	}{
-		"the first transaction":       {age: 300},
-		"a commit every minute":       {age: 61, usual: 60},
-		"an abandoned first one":      {age: 45, withheld: 900, alerts: true},
-		"a fast producer has stopped": {age: 20, usual: 1, alerts: true},
-		"near the longest timeout":    {age: 700, alerts: true},
+		"old timestamps, new leader":  {age: 9000},
+		"the first transaction":       {age: 300, client: "app"},
+		"a commit every minute":       {age: 61, usual: 60, client: "app"},
+		"an abandoned first one":      {age: 45, withheld: 900, client: "app", alerts: true},
+		"a fast producer has stopped": {age: 20, usual: 1, client: "app", alerts: true},
+		"near the longest timeout":    {age: 700, client: "app", alerts: true},
 	} {
 		e := observedCluster()
 		q := inquiry{Evidence: e}
 		open := report.OpenTxn{TxnKey: report.TxnKey{Topic: "t"}, Since: q.secondsAgo(c.age), UsualSeconds: float64(c.usual),
-			Lag: 1000, Withheld: c.withheld}
+			Lag: 1000, Withheld: c.withheld, Client: c.client}
 		e.Transactions = []BlockingTxn{{OpenTxn: open, TxnFacts: report.TxnFacts{Groups: []string{"g"}}}}
 		if a := Explain(e, Scope{}); alerts(a) != c.alerts {
 			t.Errorf("%s: %+v", name, a.Findings)

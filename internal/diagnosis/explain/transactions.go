@@ -163,6 +163,8 @@ func (q *inquiry) isOverdue(t BlockingTxn) bool {
 	switch {
 	case t.Hanging:
 		return true
+	case t.Owner == nil && t.Client == "": // a new leader knows only the record's timestamp, which the client chose
+		return false
 	case t.Owner != nil && t.Owner.Decided:
 		return q.At.Sub(t.Owner.Updated) >= report.LongTransaction
 	case t.UsualSeconds > 0:
