@@ -76,6 +76,21 @@ func TestTransactionWhoseCoordinatorMoves(t *testing.T) {
 	}
 }
 
+// One partition has a new leader, which knows only the first record's timestamp.
+func TestTransactionIsAgedByTheLeaderThatSawItBegin(t *testing.T) {
+	for age, want := range map[int]bool{30: false, 700: true} {
+		e := observedCluster()
+		q := inquiry{Evidence: e}
+		moved := report.OpenTxn{TxnKey: report.TxnKey{Topic: "t"}, Since: q.secondsAgo(9000), Lag: 1000}
+		kept := report.OpenTxn{TxnKey: report.TxnKey{Topic: "t", Partition: 1}, Since: q.secondsAgo(age), Lag: 1000, Client: "app"}
+		waiting := report.TxnFacts{Groups: []string{"g"}}
+		e.Transactions = []BlockingTxn{{OpenTxn: moved, TxnFacts: waiting}, {OpenTxn: kept, TxnFacts: waiting}}
+		if a := Explain(e, Scope{}); alerts(a) != want {
+			t.Errorf("after %d s: %+v", age, a.Findings)
+		}
+	}
+}
+
 func TestQuotaIsHarmOnlyWhenItBeginsToStarve(t *testing.T) {
 	for name, c := range map[string]struct {
 		free, held, changedAgo int

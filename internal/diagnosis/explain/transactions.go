@@ -107,6 +107,9 @@ func checkTransactions(q *inquiry) {
 func (q *inquiry) transactionFinding(list []BlockingTxn) draft {
 	t := list[0]
 	for _, other := range list[1:] {
+		if t.Client == "" && other.Client != "" { // only a leader that knows the client saw the transaction begin
+			t.Since = other.Since
+		}
 		t.Lag, t.Client, t.Groups = t.Lag+other.Lag, max(t.Client, other.Client), slices.Concat(t.Groups, other.Groups)
 		t.UsualSeconds, t.Withheld = max(t.UsualSeconds, other.UsualSeconds), t.Withheld+other.Withheld
 	}
