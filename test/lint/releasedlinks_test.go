@@ -2,12 +2,15 @@ package lint
 
 import "testing"
 
-// releasedLinks are the links into the manual that the binaries of releases 0.1 to 0.6 contain, in the tables of findings and
+// releasedLinks are the links into the manual that the binaries of releases 0.1 to 0.8 contain, in the tables of findings and
 // of capabilities. Their alert rules have none. Add the new links of each release, and never remove one.
 var releasedLinks = []string{
+	"concepts/durability.md#audits",
+	"concepts/durability.md#opting-out",
 	"concepts/durability.md#transactions-and-exactly-once",
 	"concepts/min-insync-racks.md#mixed-clusters",
 	"concepts/placement.md#intent",
+	"operations/authorization.md",
 	"operations/authorization.md#admin-api",
 	"operations/clocks.md",
 	"operations/configure.md#where-a-setting-takes-effect",
