@@ -165,9 +165,13 @@ func (m *matcher) recovers(i int, f *explain.Finding) bool {
 // heals matches replicas that wait for a link at the end of a network outage, because its connections recover one by one.
 func (m *matcher) heals(i int, f *explain.Finding) bool {
 	r := &m.Records[i]
-	cause := &r.Causes[0]
+	cutOff := func(c Cause) bool {
+		// RACK_OFFLINE does not show why the rack is offline. The findings of its brokers do.
+		isCause := c.Key == r.Causes[0].Key || c.Finding.SymptomOf == explain.CodeRackOffline
+		return isCause && isLinkOutage(&c.Finding) && m.recent(c.Last)
+	}
 	waitsForLink := f.Code == explain.CodeReplicasBehind && f.Cause != nil && f.Cause.Resource == explain.OnLink
-	wasCut := isLinkOutage(&cause.Finding) && m.recent(cause.Last) && !slices.ContainsFunc(m.assigned[i], isOutage)
+	wasCut := slices.ContainsFunc(r.Causes, cutOff) && !slices.ContainsFunc(m.assigned[i], isOutage)
 	return waitsForLink && f.Culprit.Kind == explain.OfCluster && wasCut && r.End.IsZero()
 }
 

@@ -70,6 +70,21 @@ func TestLinkThatRecoversLastJoinsTheOutage(t *testing.T) {
 	}
 }
 
+func TestLinkThatRecoversLastJoinsTheOutageOfARack(t *testing.T) {
+	const rack, behind = "RACK_OFFLINE rack:a critical", "REPLICAS_BEHIND cluster:unknown waits=link"
+	for want, broker := range map[string]string{
+		"10-34 RACK_OFFLINE a":                                unreachable,
+		"10-32 RACK_OFFLINE a; 32-34 REPLICAS_BEHIND unknown": "BROKER_DOWN broker:2",
+	} {
+		var h History
+		outage := rack + ", " + broker + " of=RACK_OFFLINE"
+		play(&h, 1, "0:", "10: "+outage, "30: "+outage, "32: "+behind, "34:")
+		if got := summary(reportAt(&h, second(60))); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 func TestSlowLinkDuringAnOutageIsAnIncidentOfItsOwn(t *testing.T) {
 	const both = unreachable + ", REPLICAS_BEHIND cluster:unknown waits=link"
 	var h History
