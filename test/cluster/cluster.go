@@ -354,13 +354,17 @@ func (c *Cluster) cleanUpAtEnd() {
 	c.ends.Do(func() { t.Cleanup(func() { c.cleanup(t) }) })
 }
 
-func (c *Cluster) cleanup(t testing.TB) {
+func (c *Cluster) endNodes() {
 	for _, n := range c.Nodes {
 		n.signal(syscall.SIGKILL) // all of them before any can react
 	}
 	for _, n := range c.Nodes {
 		n.awaitExit()
 	}
+}
+
+func (c *Cluster) cleanup(t testing.TB) {
+	c.endNodes()
 	if t.Failed() {
 		for _, n := range c.Nodes {
 			t.Logf("--- end of the log of node %d\n%s", n.ID, n.LogTail(60))

@@ -38,6 +38,13 @@ func MountDisk(t testing.TB, dir, size string) {
 	})
 }
 
+// ReplaceDisk mounts an empty file system on the directory of a node that has run before. Only in InNamespaces.
+func (n *Node) ReplaceDisk(size string) {
+	n.c.T.Helper()
+	MountDisk(n.c.T, n.Dir, size)
+	n.c.T.Cleanup(n.c.endNodes) // the unmount precedes the cluster's cleanup, and a running node would report its lost files
+}
+
 // FillDisk uses up all free space on the directory's disk, as another program would, and keeps taking
 // space that becomes free. The returned function releases it.
 func FillDisk(t testing.TB, dir string) (empty func()) {

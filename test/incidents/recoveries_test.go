@@ -67,7 +67,7 @@ func keepsOverloadedLeader(w *world, begin trigger) {
 
 // replaceDisk gives a stopped node an empty, formatted disk.
 func (w *world) replaceDisk(n *cluster.Node, formatFlags ...string) {
-	cluster.MountDisk(w.t, n.Dir, "64g")
+	n.ReplaceDisk("64g")
 	w.must(os.RemoveAll(n.Dir + ".tidemark"))
 	cluster.Run(w.t, "", append([]string{"storage", "format", "--config", n.Properties, "--cluster-id", w.ClusterID}, formatFlags...)...)
 }
