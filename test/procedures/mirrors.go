@@ -56,8 +56,22 @@ type mirrorStatus struct {
 			Partition            int32
 			HighWatermark, LagMs int64
 			Reason               string
+			Older                *offsetRange
 		}
 	}
+}
+
+// lackingOlderRecords returns the topics in which the source has records below the standby's log start offset.
+func (m mirrorStatus) lackingOlderRecords() (names []string) {
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if p.Older != nil {
+				names = append(names, t.Topic)
+				break
+			}
+		}
+	}
+	return names
 }
 
 func (w *world) awaitMirror(what string, reached func(mirrorStatus) bool) (status mirrorStatus) {
@@ -79,8 +93,20 @@ func (w *world) awaitMirror(what string, reached func(mirrorStatus) bool) (statu
 
 // repairMirror follows the findings until the mirror has what the source has now.
 func (w *world) repairMirror() {
+	incomplete := w.catchUp().lackingOlderRecords()
+	if len(incomplete) == 0 || len(w.active.rewound) == 0 {
+		return
+	}
+	for _, topic := range incomplete { // a restore of the source has undone a deletion
+		w.run(w.standby, "topics delete %s --yes", topic)
+	}
+	w.awaitMirror("a new copy", func(m mirrorStatus) bool { return len(m.lackingOlderRecords()) == 0 })
+	w.catchUp()
+}
+
+func (w *world) catchUp() mirrorStatus {
 	began := time.Now()
-	w.awaitMirror("no lag", func(m mirrorStatus) bool {
+	return w.awaitMirror("no lag", func(m mirrorStatus) bool {
 		if m.StoppedPartitions > 0 {
 			w.followFindings(w.standby)
 		}
