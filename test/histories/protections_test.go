@@ -120,7 +120,11 @@ func (h *history) checkProtections() {
 			h.T.Errorf("the journal of %v is empty", n)
 		}
 		for _, e := range append(events, n.Exits()...) {
-			explained := slices.ContainsFunc(h.causes, func(c cause) bool { return c.explains(n, e) }) || h.explainsComparison(e)
+			subject := n
+			if e.Kind == journal.NodeFailed && e.Broker > 0 { // an exiting node reports its error to its peers
+				subject = h.Nodes[e.Broker-1]
+			}
+			explained := slices.ContainsFunc(h.causes, func(c cause) bool { return c.explains(subject, e) }) || h.explainsComparison(e)
 			if (isProtection(e) && !explained || isRebuild(e)) && !reported[e.Kind] {
 				reported[e.Kind] = true
 				h.T.Errorf("no fault explains %s on %v at %s: %s-%d: %v", e.Kind, n, e.At.Format(time.StampMilli), e.Topic, e.Partition, e)
