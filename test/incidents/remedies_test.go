@@ -78,7 +78,12 @@ func TestRemedies(t *testing.T) {
 // await checks once a second, because each check costs the nodes a diagnosis.
 func (w *world) await(check func() error) {
 	w.t.Helper()
-	wait.For(w.t, 2*patience, func() error {
+	w.awaitWithin(2*patience, check)
+}
+
+func (w *world) awaitWithin(limit time.Duration, check func() error) {
+	w.t.Helper()
+	wait.For(w.t, limit, func() error {
 		w.runFor(time.Second)
 		return check()
 	})
@@ -138,12 +143,14 @@ func (w *world) awaitHarm(kind string) {
 // awaitRelief waits for a window without any harm but the stated costs.
 func (w *world) awaitRelief(costs ...string) {
 	w.t.Helper()
-	w.await(func() error {
-		if h := w.app.harm(); slices.ContainsFunc(h.kinds(), func(kind string) bool { return !slices.Contains(costs, kind) }) {
-			return fmt.Errorf("the application still has %s", h)
-		}
-		return nil
-	})
+	w.await(func() error { return w.checkRelief(costs...) })
+}
+
+func (w *world) checkRelief(costs ...string) error {
+	if h := w.app.harm(); slices.ContainsFunc(h.kinds(), func(kind string) bool { return !slices.Contains(costs, kind) }) {
+		return fmt.Errorf("the application still has %s", h)
+	}
+	return nil
 }
 
 // awaitDelivery waits until the consumer has every acknowledged record, except those that it lost to retention.
@@ -345,7 +352,9 @@ func movesLeadersToClients(w *world, _ trigger) {
 	w.hosts.DropToClient(3, w.hosts.Addr(0), 0)
 	w.awaitHarm("delay")
 	w.follow("CLIENT_NETWORK", "maintenance enable")
-	w.awaitRelief()
+	// franz-go dials the silent broker for each queued request in turn. That can take over two minutes, but its periodic
+	// metadata refresh comes only after five.
+	w.awaitWithin(4*patience, func() error { return w.checkRelief() })
 	w.awaitPartition(orders, 2, func(p cluster.PartitionState) bool { return p.Leader != 3 && len(p.ISR) == 3 })
 }
 
