@@ -212,7 +212,7 @@ func (f *fetch) Read(e *session.Entry, room int, first bool) session.Seen {
 	}
 	return session.Seen{
 		Bytes: res.Slice.Len(), Next: res.Slice.Next, HW: res.HW, LogStart: res.LogStart, Failed: err != nil || res.Diverging,
-		Skipped: err == nil && !res.Diverging && res.Slice.Len() == 0 && e.ReadFrom() < end,
+		Skipped: err == nil && !res.Diverging && res.Slice.Len() == 0 && e.ReadFrom() < end, Gap: res.Gap.Open,
 	}
 }
 
