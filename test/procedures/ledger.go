@@ -246,6 +246,21 @@ func (l *ledger) deleteRevived(p partition, offset int64) {
 	})
 }
 
+// hasRevived reports whether a restore has undone the deletion of a record below an offset.
+func (l *ledger) hasRevived(p partition, offset int64) bool { return l.requiresBelow(p, offset, true) }
+
+// hasNeverDeleted reports whether a required record below an offset was in no stated deletion.
+func (l *ledger) hasNeverDeleted(p partition, offset int64) bool {
+	return l.requiresBelow(p, offset, false)
+}
+
+func (l *ledger) requiresBelow(p partition, offset int64, revived bool) (found bool) {
+	l.each(func(e *entry) {
+		found = found || e.partition == p && e.promise == required && e.revived == revived && e.offset < offset
+	})
+	return found
+}
+
 // loseFrom accepts the stated loss of the records from an offset on, and of the transactions that are open there.
 func (l *ledger) loseFrom(p partition, offset int64) {
 	l.each(func(e *entry) {

@@ -61,17 +61,17 @@ type mirrorStatus struct {
 	}
 }
 
-// lackingOlderRecords returns the topics in which the source has records below the standby's log start offset.
-func (m mirrorStatus) lackingOlderRecords() (names []string) {
+// olderRecords returns the offsets that the source has below the standby's log start offsets.
+func (m mirrorStatus) olderRecords() map[partition]offsetRange {
+	older := map[partition]offsetRange{}
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
 			if p.Older != nil {
-				names = append(names, t.Topic)
-				break
+				older[partition{t.Topic, p.Partition}] = *p.Older
 			}
 		}
 	}
-	return names
+	return older
 }
 
 func (w *world) awaitMirror(what string, reached func(mirrorStatus) bool) (status mirrorStatus) {
@@ -93,14 +93,23 @@ func (w *world) awaitMirror(what string, reached func(mirrorStatus) bool) (statu
 
 // repairMirror follows the findings until the mirror has what the source has now.
 func (w *world) repairMirror() {
-	incomplete := w.catchUp().lackingOlderRecords()
-	if len(incomplete) == 0 || len(w.active.rewound) == 0 {
+	revived := map[string]bool{}
+	for p, older := range w.catchUp().olderRecords() {
+		if !w.ledger.hasRevived(p, older.To) {
+			continue
+		}
+		if w.ledger.hasNeverDeleted(p, older.To) { // a new copy would hide this from the oracle
+			w.abort(lostRecord, "%s in $%s starts at offset %d, above records that were never deleted", p, w.standby.name, older.To)
+		}
+		revived[p.topic] = true
+	}
+	if len(revived) == 0 {
 		return
 	}
-	for _, topic := range incomplete { // a restore of the source has undone a deletion
+	for topic := range revived {
 		w.run(w.standby, "topics delete %s --yes", topic)
 	}
-	w.awaitMirror("a new copy", func(m mirrorStatus) bool { return len(m.lackingOlderRecords()) == 0 })
+	w.awaitMirror("a new copy", func(m mirrorStatus) bool { return len(m.olderRecords()) == 0 })
 	w.catchUp()
 }
 
