@@ -352,8 +352,7 @@ func movesLeadersToClients(w *world, _ trigger) {
 	w.hosts.DropToClient(3, w.hosts.Addr(0), 0)
 	w.awaitHarm("delay")
 	w.follow("CLIENT_NETWORK", "maintenance enable")
-	// franz-go dials the silent broker for each queued request in turn. That can take over two minutes, but its periodic
-	// metadata refresh comes only after five.
+	// franz-go dials the silent broker for each queued request in turn, which can take over two minutes.
 	w.awaitWithin(4*patience, func() error { return w.checkRelief() })
 	w.awaitPartition(orders, 2, func(p cluster.PartitionState) bool { return p.Leader != 3 && len(p.ISR) == 3 })
 }

@@ -76,7 +76,7 @@ func TestTransactionWhoseCoordinatorMoves(t *testing.T) {
 	}
 }
 
-// One partition has a new leader, which knows only the first record's timestamp.
+// One partition has a new leader, which knows only the timestamp of the producer's last batch.
 func TestTransactionIsAgedByTheLeaderThatSawItBegin(t *testing.T) {
 	for age, want := range map[int]bool{30: false, 700: true} {
 		e := observedCluster()
