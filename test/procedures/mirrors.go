@@ -93,18 +93,19 @@ func (w *world) awaitMirror(what string, reached func(mirrorStatus) bool) (statu
 
 // repairMirror follows the findings until the mirror has what the source has now.
 func (w *world) repairMirror() {
-	revived := map[string]bool{}
-	for p, older := range w.catchUp().olderRecords() {
-		if !w.ledger.hasRevived(p, older.To) {
-			continue
+	lacking, revived := w.catchUp().olderRecords(), map[string]bool{}
+	for p, older := range lacking {
+		if w.ledger.hasRevived(p, older.To) {
+			revived[p.topic] = true
 		}
-		if w.ledger.hasNeverDeleted(p, older.To) { // a new copy would hide this from the oracle
-			w.abort(lostRecord, "%s in $%s starts at offset %d, above records that were never deleted", p, w.standby.name, older.To)
-		}
-		revived[p.topic] = true
 	}
 	if len(revived) == 0 {
 		return
+	}
+	for p, older := range lacking {
+		if revived[p.topic] && w.ledger.hasNeverDeleted(p, older.To) { // a new copy would hide this from the oracle
+			w.abort(lostRecord, "%s in $%s starts at offset %d, above records that were never deleted", p, w.standby.name, older.To)
+		}
 	}
 	for topic := range revived {
 		w.run(w.standby, "topics delete %s --yes", topic)
